@@ -30,7 +30,7 @@ mod telemetry;
 pub use access::jwks::key_set::{KeySet, KeySetError};
 pub use request::bodies;
 pub use server::{
-    Listeners, ServedRegion, Servers, SpaceGate, UNAUTHENTICATED_DIVISOR, serve_witness,
+    Listeners, ServedRegion, Servers, SpaceDispatcher, UNAUTHENTICATED_DIVISOR, serve_witness,
 };
 pub use telemetry::metrics::DROPPED_LOG_LINES;
 pub use tombolo_causality::rfc3339::text as rfc3339;

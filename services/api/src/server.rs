@@ -4,10 +4,10 @@ pub(crate) mod api;
 mod client;
 mod connection_memory;
 pub(crate) mod cors;
+mod dispatcher;
+mod dispatchers;
 mod file_budget;
 mod framing;
-mod gate;
-mod gates;
 pub(crate) mod half_close;
 mod host_check;
 mod http2;
@@ -20,7 +20,7 @@ mod pipelining;
 mod redis;
 mod relay;
 mod shutdown;
-mod space_gate;
+mod space_dispatcher;
 mod tunnel;
 mod unsent;
 
@@ -39,14 +39,14 @@ use tombolo_replication::space::SpaceName;
 use tombolo_settings::Settings;
 
 use self::api::SharedParts;
+use self::dispatcher::Dispatcher;
+use self::dispatchers::Dispatchers;
 use self::file_budget::FileBudget;
 pub use self::file_budget::UNAUTHENTICATED_DIVISOR;
-use self::gate::Gate;
-use self::gates::Gates;
 use self::listener::server;
 use self::node::NodeRelay;
 use self::shutdown::Shutdown;
-pub use self::space_gate::{ServedRegion, SpaceGate};
+pub use self::space_dispatcher::{ServedRegion, SpaceDispatcher};
 use self::tunnel::Tunnels;
 use crate::access::Access;
 use crate::http::connections::Connections;
@@ -74,7 +74,7 @@ pub struct Listeners {
 pub struct Servers {
     handles: [ServerHandle; 2],
     tasks: Mutex<Vec<JoinHandle<io::Result<()>>>>,
-    gates: Arc<Gates>,
+    dispatchers: Arc<Dispatchers>,
     /// The connections of this node to holders, by listener.
     dialled: [Arc<Connections>; 2],
     shutdown: Shutdown,
@@ -94,10 +94,10 @@ impl Servers {
         bound.listen.admin = listeners.admin.local_addr()?;
         let shutdown = Shutdown::default();
         let tunnels = Tunnels::new(process, bound, shutdown.clone(), budget.tunnels(settings));
-        let gates = Arc::new(Gates::new(&tunnels));
+        let dispatchers = Arc::new(Dispatchers::new(&tunnels));
         let Listeners { api, admin, redis } = listeners;
         let shared = SharedParts {
-            gates: Arc::downgrade(&gates),
+            dispatchers: Arc::downgrade(&dispatchers),
             access: Arc::new(Access::new(settings)?),
             connections: connections_max.map(Connections::new),
             admin_address: admin.local_addr()?,
@@ -106,18 +106,34 @@ impl Servers {
         let [api_connections, admin_connections] = &shared.connections;
         let http = &settings.http;
         let servers = [
-            server(api, redis, &gates, ListenerKind::Api, http, budget.workers, api_connections)?,
-            server(admin, Vec::new(), &gates, ListenerKind::Admin, http, 1, admin_connections)?,
+            server(
+                api,
+                redis,
+                &dispatchers,
+                ListenerKind::Api,
+                http,
+                budget.workers,
+                api_connections,
+            )?,
+            server(
+                admin,
+                Vec::new(),
+                &dispatchers,
+                ListenerKind::Admin,
+                http,
+                1,
+                admin_connections,
+            )?,
         ];
         let handles = servers.each_ref().map(Server::handle);
         let supervisor = Supervisor::default();
         let tasks = servers.map(|server| tokio::spawn(supervisor.essential("HTTP server", server)));
-        let watcher = Arc::clone(&gates).end_streams_of_former_copies();
+        let watcher = Arc::clone(&dispatchers).end_streams_of_former_copies();
         let watcher = tokio::spawn(supervisor.essential("gate", watcher));
         Ok(Self {
             handles,
             tasks: Mutex::new(tasks.into()),
-            gates,
+            dispatchers,
             dialled: connections_max.map(Connections::new),
             shutdown,
             watcher,
@@ -126,19 +142,19 @@ impl Servers {
         })
     }
 
-    /// Opens the gate of the space that runs on `settings`. A space in a database has `nodes`.
+    /// Opens the dispatcher of the space that runs on `settings`. A space in a database has `nodes`.
     ///
-    /// The gate of `default` opens only once, and never closes.
-    pub fn gate(&self, settings: &Settings, nodes: Option<Arc<Nodes>>) -> SpaceGate {
+    /// The dispatcher of `default` opens only once, and never closes.
+    pub fn dispatcher(&self, settings: &Settings, nodes: Option<Arc<Nodes>>) -> SpaceDispatcher {
         let relay = nodes.map(|nodes| NodeRelay {
             own: nodes.own(),
             nodes,
             dialled: self.dialled.clone(),
             shutdown: self.shutdown.clone(),
         });
-        let gate = Arc::new(Gate::new(settings, relay));
-        self.gates.open(&gate);
-        SpaceGate { gate, shared: self.shared.clone() }
+        let dispatcher = Arc::new(Dispatcher::new(settings, relay));
+        self.dispatchers.open(&dispatcher);
+        SpaceDispatcher { dispatcher, shared: self.shared.clone() }
     }
 
     /// Waits until a server or one of their essential tasks ends, and returns its name.
@@ -148,7 +164,7 @@ impl Servers {
 
     /// Returns the metrics that `GET /metrics` would show now.
     pub fn metrics(&self) -> Page {
-        self.gates.scrape(self.shared.access.jwks())
+        self.dispatchers.scrape(self.shared.access.jwks())
     }
 
     /// Stops the servers at once, if the region will not start.
@@ -163,10 +179,11 @@ impl Servers {
     pub async fn stop(&self) -> io::Result<()> {
         self.watcher.abort();
         self.shutdown.begin();
-        for api in self.gates.all().iter().filter_map(|gate| gate.api.load_full()) {
+        for api in self.dispatchers.all().iter().filter_map(|dispatcher| dispatcher.api.load_full())
+        {
             api.end_streams();
         }
-        self.gates.tunnels.drain().await;
+        self.dispatchers.tunnels.drain().await;
         for handle in &self.handles {
             handle.stop(true).await;
         }
@@ -187,14 +204,14 @@ pub fn serve_witness(
     listener: TcpListener,
 ) -> io::Result<Server> {
     let process = Process::new(settings, witness.tls().clone());
-    let mut gates =
-        Gates::new(&Tunnels::new(&process, settings.clone(), Shutdown::default(), [0, 0]));
-    gates.witness = Some(witness);
+    let mut dispatchers =
+        Dispatchers::new(&Tunnels::new(&process, settings.clone(), Shutdown::default(), [0, 0]));
+    dispatchers.witness = Some(witness);
     let connections = Connections::new(WITNESS_CONNECTIONS_MAX);
     server(
         listener,
         Vec::new(),
-        &Arc::new(gates),
+        &Arc::new(dispatchers),
         ListenerKind::Admin,
         &settings.http,
         1,

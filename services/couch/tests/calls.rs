@@ -62,11 +62,11 @@ async fn with_settings(change: fn(&mut Settings), test: impl AsyncFnOnce(&Db)) {
     let process = Process::new(&settings, tls);
     let servers =
         Servers::open(&process, &settings, Listeners { api, admin, redis: Vec::new() }).unwrap();
-    let gate = servers.gate(&settings, None);
+    let dispatcher = servers.dispatcher(&settings, None);
     let region = Region::start(process, settings, Arc::new(QuickJs)).await.unwrap();
     let couch = Couch::new(&region.restricted());
     let metrics = Arc::clone(&couch.metrics);
-    let _served = gate.serve(region.clone(), vec![Box::new(couch)], None);
+    let _served = dispatcher.serve(region.clone(), vec![Box::new(couch)], None);
     let db = Db { address, region, metrics, token: secret.reveal() };
     assert_eq!(db.send("PUT /", 0, "").await.status, 201);
     test(&db).await;

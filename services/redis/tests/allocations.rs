@@ -95,8 +95,9 @@ async fn each_path_stays_within_its_allocations() {
     let disk = Arc::new(RealDisk::open(directory.path()).unwrap());
     let region = Region::start_on(disk, settings).await.unwrap();
     let servers = Servers::open(region.process(), region.settings(), listeners).unwrap();
-    let gate = servers.gate(region.settings(), None);
-    let _served = gate.serve(region.clone(), Vec::new(), Some(Redis::start(&region.restricted())));
+    let dispatcher = servers.dispatcher(region.settings(), None);
+    let _served =
+        dispatcher.serve(region.clone(), Vec::new(), Some(Redis::start(&region.restricted())));
     let mut counts = Vec::new();
 
     let mut client = TcpStream::connect(redis_address).await.unwrap();

@@ -71,8 +71,8 @@ impl TestServer {
         let redis = Redis::start(&region.restricted());
         let service = Arc::new(WatchedRedis { redis, worker: OnceLock::new(), closed: 0.into() });
         let servers = Servers::open(region.process(), region.settings(), listeners).unwrap();
-        let gate = servers.gate(region.settings(), None);
-        let serving = gate.serve(region.clone(), Vec::new(), Some(service.clone()));
+        let dispatcher = servers.dispatcher(region.settings(), None);
+        let serving = dispatcher.serve(region.clone(), Vec::new(), Some(service.clone()));
         Self { region, servers, _served: serving, service, address, _directory: directory }
     }
 

@@ -53,7 +53,7 @@ use crate::request::query::Query;
 use crate::request::sessions::SessionCodec;
 use crate::request::{ApiRequest, Source};
 use crate::server::cors::Cors;
-use crate::server::gates::Gates;
+use crate::server::dispatchers::Dispatchers;
 use crate::server::unsent;
 use crate::telemetry::capacity::Capacity;
 use crate::telemetry::metrics::RequestMetrics;
@@ -110,7 +110,7 @@ struct RoutedCall {
 /// The parts of the servers that outlive a region.
 #[derive(Clone, Debug)]
 pub(crate) struct SharedParts {
-    pub(super) gates: Weak<Gates>,
+    pub(super) dispatchers: Weak<Dispatchers>,
     pub(super) access: Arc<Access>,
     pub(super) connections: [Arc<Connections>; 2],
     pub(super) admin_address: SocketAddr,
@@ -124,7 +124,7 @@ pub(crate) struct Api(Arc<ApiState>);
 #[derive(Debug)]
 struct ApiState {
     cx: ApiContext,
-    gates: Weak<Gates>,
+    dispatchers: Weak<Dispatchers>,
     access: Arc<Access>,
     streams: FeedStreams,
     console: ConsoleMount,
@@ -145,7 +145,7 @@ impl Api {
     pub(crate) fn new(
         region: Region,
         nodes: Option<Arc<Nodes>>,
-        SharedParts { gates, access, connections, admin_address, traces }: SharedParts,
+        SharedParts { dispatchers, access, connections, admin_address, traces }: SharedParts,
         mounts: Vec<Box<dyn Mount>>,
         redis: Option<Arc<dyn SocketService>>,
     ) -> Self {
@@ -169,7 +169,7 @@ impl Api {
             redis,
             cors: Cors::new(settings.http.cors_allow_origins.clone()),
             admin_address,
-            gates,
+            dispatchers,
             cx: ApiContext::new(region, nodes, connections, &traces),
         }))
     }

@@ -31,7 +31,7 @@ pub(super) use self::arriving::ArrivingHeads;
 use self::memory::{Chunk, StreamMemory, StreamTables};
 use super::api::RequestHead;
 use super::connection_memory::ConnectionMemory;
-use super::gates::Gates;
+use super::dispatchers::Dispatchers;
 use super::listener::HEAD_TIMEOUT;
 use super::paced::Paced;
 use crate::http::connections::ClientConnection;
@@ -63,7 +63,7 @@ pub(super) struct Timeouts {
 /// Serves requests until the client leaves, or idles, or the server is `stopping`. Running requests then finish.
 pub(super) async fn serve(
     stream: Box<TlsStream>,
-    gates: &Gates,
+    dispatchers: &Dispatchers,
     connection: &ClientConnection,
     memory: &Rc<ConnectionMemory>,
     timeouts: Timeouts,
@@ -95,7 +95,7 @@ pub(super) async fn serve(
                 match memory::admit(memory, &mut window, &request) {
                     Ok(held) => {
                         let stall = timeouts.stall;
-                        let task = answer(gates, connection, memory, held, request, respond, stall);
+                        let task = answer(dispatchers, connection, memory, held, request, respond, stall);
                         debug_assert!(size_of_val(&task) < memory::STREAM_BYTES);
                         running.push(task);
                     }
@@ -123,7 +123,7 @@ pub(super) async fn serve(
 }
 
 async fn answer(
-    gates: &Gates,
+    dispatchers: &Dispatchers,
     connection: &ClientConnection,
     memory: &Rc<ConnectionMemory>,
     _held: StreamMemory,
@@ -144,7 +144,7 @@ async fn answer(
         RequestHead { connection, method: &method, uri: &uri, sent_uri: &uri, headers: &headers };
     let reply = tokio::select! {
         biased;
-        reply = gates.answer(head, payload(body)) => reply,
+        reply = dispatchers.answer(head, payload(body)) => reply,
         _ = poll_fn(|task| respond.poll_reset(task)) => return,
     };
     if let Err(error) = send(reply, &method, &mut respond, memory, stall).await {

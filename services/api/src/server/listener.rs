@@ -29,7 +29,7 @@ use tombolo_tls::{Accepted, HandshakeError, TlsStream};
 use super::api::RequestHead;
 use super::client::{ClientStream, Timeouts};
 use super::connection_memory::ConnectionMemory;
-use super::gates::Gates;
+use super::dispatchers::Dispatchers;
 use super::paced::Paced;
 use super::pipelining::Progress;
 use super::tunnel::{Tunnels, inbound};
@@ -54,7 +54,7 @@ type Http1Connection = (Http1Stream, Option<SocketAddr>);
 pub(super) fn server(
     listener: TcpListener,
     redis: Vec<(SpaceName, TcpListener)>,
-    gates: &Arc<Gates>,
+    dispatchers: &Arc<Dispatchers>,
     kind: ListenerKind,
     http: &Http,
     workers: usize,
@@ -69,12 +69,12 @@ pub(super) fn server(
         .shutdown_timeout(STOP_TIMEOUT_S)
         .disable_signals();
     let signal = builder.graceful_shutdown_signal();
-    let gates = gates.clone();
+    let dispatchers = dispatchers.clone();
     let connections = Arc::clone(connections);
     let keep_alive = http.keep_alive;
     let stall_timeout = http.stall_timeout;
     for (space, listener) in redis {
-        builder = add_redis(builder, space, listener, &gates, &connections, stall_timeout)?;
+        builder = add_redis(builder, space, listener, &dispatchers, &connections, stall_timeout)?;
     }
     let service = move || {
         tombolo_storage::name_thread(match kind {
@@ -82,17 +82,18 @@ pub(super) fn server(
             ListenerKind::Admin => "admin",
         });
         // Each worker keeps its own reference count.
-        let gates = Rc::new(gates.clone());
+        let dispatchers = Rc::new(dispatchers.clone());
         let connections = Arc::clone(&connections);
         let signal = signal.clone();
         let stopping = move || {
             let signal = signal.clone();
             async move { signal.notified().await }
         };
-        let http1_gates = Rc::clone(&gates);
+        let http1_dispatchers = Rc::clone(&dispatchers);
         // The box keeps a request's state out of idle connections.
-        let answer =
-            fn_service(move |request| Box::pin(answer_http1(Rc::clone(&http1_gates), request)));
+        let answer = fn_service(move |request| {
+            Box::pin(answer_http1(Rc::clone(&http1_dispatchers), request))
+        });
         let http1 = HttpService::build()
             .keep_alive(keep_alive)
             .client_request_timeout(HEAD_TIMEOUT)
@@ -103,10 +104,10 @@ pub(super) fn server(
                 data.insert((Rc::clone(&stream.data), Rc::clone(&stream.pipelining.progress)));
             })
             .h1(answer);
-        let http1 = shared(http1, Arc::clone(&gates.tunnels), kind);
+        let http1 = shared(http1, Arc::clone(&dispatchers.tunnels), kind);
         apply_fn_factory(http1, move |stream: TcpStream, http1| {
             set_options(&stream, stall_timeout);
-            let gates = Rc::clone(&gates);
+            let dispatchers = Rc::clone(&dispatchers);
             let http1 = Rc::clone(http1);
             let stopping = stopping();
             let from = stream.peer_addr().ok();
@@ -114,7 +115,7 @@ pub(super) fn server(
             async move {
                 // The handshake has counted and logged its failure.
                 let Ok(mut accepted) =
-                    gates.tls().accept_https(kind.into(), stream, HEAD_TIMEOUT).await
+                    dispatchers.tls().accept_https(kind.into(), stream, HEAD_TIMEOUT).await
                 else {
                     return Ok::<_, DispatchError>(());
                 };
@@ -129,14 +130,15 @@ pub(super) fn server(
                     matches!(accepted, Accepted::Tls(_)),
                     open,
                 ));
-                let memory_gates = Rc::clone(&gates);
-                let memory = ConnectionMemory::new(move || memory_gates.process.memory.clone());
+                let memory_dispatchers = Rc::clone(&dispatchers);
+                let memory =
+                    ConnectionMemory::new(move || memory_dispatchers.process.memory.clone());
                 let stream = match accepted {
                     Accepted::Tls(stream) if stream.get_ref().1.alpn_protocol() == Some(b"h2") => {
                         let timeouts = http2::Timeouts { idle: keep_alive, stall: stall_timeout };
                         Box::pin(http2::serve(
                             stream,
-                            &gates,
+                            &dispatchers,
                             &connection,
                             &memory,
                             timeouts,
@@ -148,9 +150,9 @@ pub(super) fn server(
                     Accepted::Tls(stream) => Either::Right(stream),
                     Accepted::Plain(stream) => Either::Left(stream),
                 };
-                if !connection.is_tls && gates.tls().mode(kind.into()) == TlsMode::Required {
-                    // The gate tells the client.
-                    gates.tls().record(kind.into(), from, &HandshakeError::PlainText);
+                if !connection.is_tls && dispatchers.tls().mode(kind.into()) == TlsMode::Required {
+                    // The dispatcher tells the client.
+                    dispatchers.tls().record(kind.into(), from, &HandshakeError::PlainText);
                 }
                 http1.call(http1_connection(stream, connection, memory, keep_alive)).await
             }
@@ -163,20 +165,20 @@ fn add_redis(
     builder: ServerBuilder,
     space: SpaceName,
     listener: TcpListener,
-    gates: &Arc<Gates>,
+    dispatchers: &Arc<Dispatchers>,
     connections: &Arc<Connections>,
     stall_timeout: Duration,
 ) -> io::Result<ServerBuilder> {
     listen(&listener, BACKLOG_MAX)?;
-    let gates = gates.clone();
+    let dispatchers = dispatchers.clone();
     let connections = Arc::clone(connections);
     let serve = move |stream: TcpStream| {
         set_options(&stream, stall_timeout);
-        let gates = gates.clone();
+        let dispatchers = dispatchers.clone();
         let open = connections.open();
         async move {
             let _open = open;
-            Box::pin(redis::serve(&gates, space, stream)).await
+            Box::pin(redis::serve(&dispatchers, space, stream)).await
         }
     };
     builder.listen("redis", listener, move || fn_service(serve.clone()))
@@ -249,7 +251,7 @@ fn http1_connection(
 
 #[expect(clippy::redundant_allocation, reason = "each worker keeps its own reference count")]
 async fn answer_http1(
-    gates: Rc<Arc<Gates>>,
+    dispatchers: Rc<Arc<Dispatchers>>,
     mut request: Request,
 ) -> Result<HttpResponse, Infallible> {
     let payload = request.take_payload();
@@ -265,8 +267,10 @@ async fn answer_http1(
         headers: request.head().headers(),
     };
     let mut reply = match &connection.via {
-        Via::Port(tunnel) => Box::pin(inbound::answer(&gates, tunnel, head, payload)).await,
-        Via::Listener | Via::Console | Via::Outsider { .. } => gates.answer(head, payload).await,
+        Via::Port(tunnel) => Box::pin(inbound::answer(&dispatchers, tunnel, head, payload)).await,
+        Via::Listener | Via::Console | Via::Outsider { .. } => {
+            dispatchers.answer(head, payload).await
+        }
     };
     progress.answered.set(progress.answered.get() + 1);
     if reply.status() == StatusCode::SWITCHING_PROTOCOLS {

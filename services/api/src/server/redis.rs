@@ -15,7 +15,7 @@ use tombolo_settings::{Listener, TlsMode};
 use tombolo_tls::{Accepted, HandshakeError, Tls};
 
 use super::api::Api;
-use super::gates::Gates;
+use super::dispatchers::Dispatchers;
 use super::listener::HEAD_TIMEOUT;
 use crate::http::upstream::Socket;
 use crate::problem::Problem;
@@ -26,10 +26,14 @@ const KEEPALIVE: Duration = Duration::from_mins(1);
 const LINGER: Duration = Duration::from_secs(1);
 
 /// Serves one connection until it ends.
-pub(super) async fn serve(gates: &Gates, space: SpaceName, stream: TcpStream) -> io::Result<()> {
+pub(super) async fn serve(
+    dispatchers: &Dispatchers,
+    space: SpaceName,
+    stream: TcpStream,
+) -> io::Result<()> {
     set_socket_keepalive(&stream, true)?;
     set_tcp_keepidle(&stream, KEEPALIVE)?;
-    gates.serve_redis(space, stream).await
+    dispatchers.serve_redis(space, stream).await
 }
 
 /// Tells the client why no region serves it.

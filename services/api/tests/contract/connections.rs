@@ -113,7 +113,7 @@ async fn an_upgrade_request_gets_connection_close() {
 }
 
 #[actix_rt::test]
-async fn the_startup_gate_answers_until_the_region_runs() {
+async fn the_startup_dispatcher_answers_until_the_region_runs() {
     let directory = tempfile::tempdir().unwrap();
     let mut settings = Settings::for_region(RegionId::new("us-east").unwrap(), directory.path());
     settings.listen.replication = "127.0.0.1:0".parse().unwrap();
@@ -125,7 +125,7 @@ async fn the_startup_gate_answers_until_the_region_runs() {
     let tls = tombolo_tls::Tls::load(&settings).unwrap();
     let process = Process::new(&settings, tls);
     let servers = Servers::open(&process, &settings, listeners).unwrap();
-    let gate = servers.gate(&settings, None);
+    let dispatcher = servers.dispatcher(&settings, None);
     for listener in addresses {
         assert_eq!(call_default(listener, "GET", "/livez", "", "").await.json()["status"], "live");
         let ready = call_default(listener, "GET", "/readyz", "", "").await;
@@ -141,7 +141,7 @@ async fn the_startup_gate_answers_until_the_region_runs() {
         }
     }
     let region = Region::start(process, settings, Arc::new(QuickJs)).await.unwrap();
-    let _served = gate.serve(region.clone(), Vec::new(), None);
+    let _served = dispatcher.serve(region.clone(), Vec::new(), None);
     for listener in addresses {
         assert_eq!(
             call_default(listener, "GET", "/readyz", "", "").await.json()["status"],

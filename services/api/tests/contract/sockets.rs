@@ -68,14 +68,14 @@ async fn a_socket_has_the_rights_and_limits_of_its_token_until_the_server_stops(
     let redis = vec![(settings.space_name(), redis)];
     let process = Process::new(&settings, tls);
     let servers = Servers::open(&process, &settings, Listeners { api, admin, redis }).unwrap();
-    let gate = servers.gate(&settings, None);
+    let dispatcher = servers.dispatcher(&settings, None);
     assert_eq!(
         Client::connect(address).await.call("PING").await,
         "-LOADING The region is starting"
     );
 
     let region = Region::start(process, settings, Arc::new(QuickJs)).await.unwrap();
-    let _served = gate.serve(region.clone(), Vec::new(), Some(Arc::new(Calls)));
+    let _served = dispatcher.serve(region.clone(), Vec::new(), Some(Arc::new(Calls)));
     let mut clients = [Client::connect(address).await, Client::connect(address).await];
     for (nth, line, reply) in [
         (0, "define", "unauthenticated"),

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::task::JoinSet;
-use tombolo_api::{Listeners, ServedRegion, Servers, SpaceGate};
+use tombolo_api::{Listeners, ServedRegion, Servers, SpaceDispatcher};
 use tombolo_causality::RegionId;
 use tombolo_functions::QuickJs;
 use tombolo_region::{Process, Region, SpacesStatus};
@@ -115,7 +115,7 @@ pub(crate) struct Front {
     pub(crate) addresses: Vec<[SocketAddr; 2]>,
     pub(crate) default: Option<(Region, TempDir)>,
     servers: Vec<Servers>,
-    gates: Vec<(ServedRegion, SpaceGate)>,
+    dispatchers: Vec<(ServedRegion, SpaceDispatcher)>,
     statistics: JoinSet<()>,
 }
 
@@ -126,7 +126,7 @@ impl Front {
         settings.jwt = region.settings().jwt.clone();
         front.listen(region.process(), &settings);
         front.serve(region);
-        front.statistics.spawn(front.gates[0].0.gather_statistics());
+        front.statistics.spawn(front.dispatchers[0].0.gather_statistics());
         if place() == Place::Default {
             return front;
         }
@@ -171,8 +171,8 @@ impl Front {
     }
 
     fn serve(&mut self, region: &Region) {
-        let gate = self.servers.last().unwrap().gate(region.settings(), None);
-        self.gates.push((gate.serve(region.clone(), Vec::new(), None), gate));
+        let dispatcher = self.servers.last().unwrap().dispatcher(region.settings(), None);
+        self.dispatchers.push((dispatcher.serve(region.clone(), Vec::new(), None), dispatcher));
     }
 }
 

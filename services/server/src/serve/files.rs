@@ -16,14 +16,14 @@ use super::runner::Runner;
 
 pub(super) async fn run(runner: &Runner<'_>) -> anyhow::Result<()> {
     let Runner { shared, settings, .. } = runner;
-    let gate = runner.open_gate(None);
+    let dispatcher = runner.open_dispatcher(None);
     let start = Region::start(shared.process.clone(), settings.clone(), Arc::new(QuickJs));
     let region = tokio::select! {
         started = start => started.map_err(|error| with_advice(error, settings))?,
         () = runner.stop.requested() => return Ok(()),
     };
     let region = region.with_text(Arc::new(Yrs));
-    let served = runner.serve(&gate, &region);
+    let served = runner.serve(&dispatcher, &region);
     runner.announce(region.cluster().replication_address());
     let mut failed = runner.attend(&region, &served).await;
     if failed.is_none() {

@@ -16,7 +16,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
-use tombolo_api::SpaceGate;
+use tombolo_api::SpaceDispatcher;
 use tombolo_functions::QuickJs;
 use tombolo_postgres::NodeDatabase;
 use tombolo_region::{Node, Nodes, Region, StartError};
@@ -38,13 +38,13 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(1);
 struct Roles<'a> {
     runner: &'a Runner<'a>,
     nodes: &'a Nodes,
-    gate: SpaceGate,
+    dispatcher: SpaceDispatcher,
 }
 
 pub(super) async fn run(runner: &Runner<'_>) -> anyhow::Result<()> {
     let nodes = open(runner)?;
-    let gate = runner.open_gate(Some(&nodes));
-    let roles = Roles { runner, nodes: &nodes, gate };
+    let dispatcher = runner.open_dispatcher(Some(&nodes));
+    let roles = Roles { runner, nodes: &nodes, dispatcher };
     let leaving = Notify::new();
     let mut registry = pin!(nodes.run(&leaving));
     let ended = tokio::select! {
@@ -120,11 +120,11 @@ impl Roles<'_> {
             let used = self.use_lease(&lease).await;
             // An unfinished start or stop must not keep the lease renewed.
             lease.end(DatabaseError::Unavailable("this node has given the lease up".to_owned()));
-            self.gate.set_starting(false);
+            self.dispatcher.set_starting(false);
             pause = match (used, settings.space) {
                 (Ok(()), _) => Duration::ZERO,
                 (Err(error), Some(space)) if !stop.is_requested() => {
-                    self.gate.set_failed(with_causes(&*error));
+                    self.dispatcher.set_failed(with_causes(&*error));
                     report_failure(shared, space.id, &error, &mut backoff)
                 }
                 (Err(error), _) => return Err(error),
@@ -136,12 +136,12 @@ impl Roles<'_> {
     async fn follow(&self) -> Infallible {
         self.nodes.await_holder().await;
         self.runner.announce(self.nodes.settings().listen.replication);
-        let serve = |region| self.gate.serve(region, Vec::new(), None);
+        let serve = |region| self.dispatcher.serve(region, Vec::new(), None);
         Region::follow(self.nodes, Arc::new(QuickJs), Arc::new(Yrs), serve).await
     }
 
     async fn use_lease(&self, lease: &Arc<Lease>) -> anyhow::Result<()> {
-        self.gate.set_starting(true);
+        self.dispatcher.set_starting(true);
         self.nodes.metrics.leases.inc();
         let process = self.runner.shared.process.clone();
         let settings = self.runner.current_settings();
@@ -178,7 +178,7 @@ impl Roles<'_> {
     /// Serves `region` for as long as this node keeps its lease, and then stops it.
     async fn hold(&self, region: &Region, lease: &Lease) -> anyhow::Result<()> {
         let runner = self.runner;
-        let served = runner.serve(&self.gate, region);
+        let served = runner.serve(&self.dispatcher, region);
         self.nodes.set_serves_reads(true);
         runner.announce(self.nodes.settings().listen.replication);
         let failed = tokio::select! {

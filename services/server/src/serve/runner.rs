@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::anyhow;
 use tombolo_api::mount::{Mount, SocketService};
-use tombolo_api::{ServedRegion, SpaceGate};
+use tombolo_api::{ServedRegion, SpaceDispatcher};
 use tombolo_couch::Couch;
 use tombolo_redis::Redis;
 use tombolo_region::{Nodes, Region};
@@ -74,14 +74,14 @@ impl<'a> Runner<'a> {
         settings
     }
 
-    /// Opens the space's gate. It names an earlier failure until this attempt succeeds.
-    pub(super) fn open_gate(&self, nodes: Option<&Arc<Nodes>>) -> SpaceGate {
+    /// Opens the space's dispatcher. It names an earlier failure until this attempt succeeds.
+    pub(super) fn open_dispatcher(&self, nodes: Option<&Arc<Nodes>>) -> SpaceDispatcher {
         let settings = nodes.map_or(&self.settings, |nodes| nodes.settings());
-        let gate = self.shared.servers.gate(settings, nodes.cloned());
+        let dispatcher = self.shared.servers.dispatcher(settings, nodes.cloned());
         if let Some(cause) = self.earlier_failure() {
-            gate.set_failed(cause);
+            dispatcher.set_failed(cause);
         }
-        gate
+        dispatcher
     }
 
     /// Returns the cause if the attempt before this one has failed.
@@ -93,10 +93,10 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Lets `region` answer at `gate`, in all protocols.
-    pub(super) fn serve(&self, gate: &SpaceGate, region: &Region) -> ServedRegion {
+    /// Lets `region` answer at `dispatcher`, in all protocols.
+    pub(super) fn serve(&self, dispatcher: &SpaceDispatcher, region: &Region) -> ServedRegion {
         let (mounts, redis) = mounts(region, self.pages.clone());
-        let served = gate.serve(region.clone(), mounts, redis);
+        let served = dispatcher.serve(region.clone(), mounts, redis);
         self.report(CopyStatus::Serving);
         served
     }

@@ -23,10 +23,10 @@ pub(super) fn with_region<T>(test: impl AsyncFnOnce(&Region, &Servers, RegionCli
     actix::System::new().block_on(async {
         let process = Process::new(&settings, tls);
         let servers = Servers::open(&process, &settings, listeners).unwrap();
-        let gate = servers.gate(&settings, None);
+        let dispatcher = servers.dispatcher(&settings, None);
         let region = Region::start(process, settings, Arc::new(QuickJs)).await.unwrap();
         let (mounts, redis) = mounts(&region, None);
-        let region_served = gate.serve(region.clone(), mounts, redis);
+        let region_served = dispatcher.serve(region.clone(), mounts, redis);
         tokio::spawn(region_served.gather_statistics());
         let result = test(&region, &servers, client).await;
         servers.stop().await.unwrap();

@@ -25,7 +25,7 @@ impl Api {
     ) -> Result<(), Problem> {
         let region = &self.cx().region;
         let access = &self.0.access;
-        // The gate gives these to `default`, but the console's calls pass no gate.
+        // The dispatcher gives these to `default`, but the console's calls pass no dispatcher.
         if matches!(route, Route::Tokens | Route::Token) && region.settings().space.is_some() {
             return Err(Problem::NoSuchRoute { escaped: None });
         }

@@ -22,8 +22,8 @@ impl Api {
         let mut page = Page::default();
         if let Some(space) = cx.region.settings().space {
             catalog::spaces::add(&mut page, space.name, self.scrape());
-        } else if let Some(gates) = self.0.gates.upgrade() {
-            page = gates.scrape(self.0.access.jwks());
+        } else if let Some(dispatchers) = self.0.dispatchers.upgrade() {
+            page = dispatchers.scrape(self.0.access.jwks());
         }
         cx.responses.reply(StatusCode::OK, metrics::CONTENT_TYPE, page.encode().into_bytes())
     }
@@ -65,11 +65,13 @@ impl Api {
     }
 
     fn resources(&self) -> ServerResources {
-        let ApiState { cx, gates, mounts, redis, .. } = &*self.0;
+        let ApiState { cx, dispatchers, mounts, redis, .. } = &*self.0;
         let space = cx.region.settings().space;
-        let gates = gates.upgrade();
-        let reports_process = gates.as_ref().is_none_or(|gates| gates.is_first_holder(space));
-        let reports_database = gates.is_none_or(|gates| gates.is_first_in_database(space));
+        let dispatchers = dispatchers.upgrade();
+        let reports_process =
+            dispatchers.as_ref().is_none_or(|dispatchers| dispatchers.is_first_holder(space));
+        let reports_database =
+            dispatchers.is_none_or(|dispatchers| dispatchers.is_first_in_database(space));
         let mut resources = if reports_process { self.process_resources() } else { Vec::new() };
         resources.extend(mounts.iter().flat_map(|mount| mount.resources()));
         resources.extend(redis.iter().flat_map(|redis| redis.resources()));

@@ -115,7 +115,7 @@ async fn read_space(
     let is_allowed = request.method == "GET" && api.cx().region.settings().space.is_none();
     let uri =
         request.target.parse::<Uri>().ok().filter(|_| is_allowed).ok_or(CallError::OtherSpace)?;
-    let gates = api.0.gates.upgrade().ok_or(CallError::Unanswered)?;
+    let dispatchers = api.0.dispatchers.upgrade().ok_or(CallError::Unanswered)?;
     let mut headers = api.0.access.logins.with_token(credentials);
     headers.insert(header::HOST, header::HeaderValue::from_static("localhost"));
     let connection = ClientConnection::new(
@@ -123,7 +123,7 @@ async fn read_space(
         ListenerKind::Admin,
         api.0.admin_address.ip(),
         None,
-        gates.tls().mode(ListenerKind::Admin.into()) != TlsMode::Off,
+        dispatchers.tls().mode(ListenerKind::Admin.into()) != TlsMode::Off,
         Connections::new(1).open(),
     );
     let head = RequestHead {
@@ -133,7 +133,7 @@ async fn read_space(
         sent_uri: &uri,
         headers: &headers,
     };
-    let answer = async { to_forward_reply(gates.answer(head, Payload::None).await).await };
+    let answer = async { to_forward_reply(dispatchers.answer(head, Payload::None).await).await };
     timeout(request.timeout, answer).await.map_err(|_| CallError::Unanswered)
 }
 

@@ -67,7 +67,12 @@ impl Api {
             match alarms.await.unwrap_or_else(|error| Err(error.to_string())) {
                 Ok(mut alarms) => {
                     let space = self.cx().region.settings().space;
-                    if self.0.gates.upgrade().is_some_and(|gates| !gates.is_first_holder(space)) {
+                    if self
+                        .0
+                        .dispatchers
+                        .upgrade()
+                        .is_some_and(|dispatchers| !dispatchers.is_first_holder(space))
+                    {
                         alarms.retain(|alarm| !is_of_process(alarm));
                     }
                     self.0.events.record(self.cx().region.data().now_ms(), recorder.update(alarms));
@@ -80,8 +85,9 @@ impl Api {
     }
 
     fn alarm_slowdown(&self) -> u32 {
-        let gates = self.0.gates.upgrade().filter(|_| self.cx().region.settings().space.is_some());
-        let count = gates.map_or(1, |gates| gates.all().len().max(1));
+        let dispatchers =
+            self.0.dispatchers.upgrade().filter(|_| self.cx().region.settings().space.is_some());
+        let count = dispatchers.map_or(1, |dispatchers| dispatchers.all().len().max(1));
         u32::try_from(count.div_ceil(SPACES_AT_FULL_RATE)).unwrap_or(1)
     }
 

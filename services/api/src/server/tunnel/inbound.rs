@@ -30,7 +30,7 @@ use crate::http::unread;
 use crate::http::upstream::Socket;
 use crate::problem::Problem;
 use crate::server::api::{Api, RequestHead};
-use crate::server::gates::{Gates, is_of_cluster};
+use crate::server::dispatchers::{Dispatchers, is_of_cluster};
 use crate::server::listener::{limit_tls_buffer, set_options};
 
 /// A worker's server of HTTP/1.
@@ -110,12 +110,12 @@ async fn serve(
 
 /// Answers one request of `tunnel`.
 pub(in crate::server) async fn answer(
-    gates: &Gates,
+    dispatchers: &Dispatchers,
     tunnel: &Tunnel,
     head: RequestHead<'_>,
     payload: Payload,
 ) -> HttpResponse {
-    let tunnels = &gates.tunnels;
+    let tunnels = &dispatchers.tunnels;
     let status = |readiness, urls| {
         let idle = tunnels.settings.http.keep_alive;
         Status { readiness, urls, idle, has_tokens: tunnels.settings.security.tokens }.reply()
@@ -129,7 +129,7 @@ pub(in crate::server) async fn answer(
         }
     };
     tunnel.record(TunnelUse::Probes);
-    let readiness = match (serving_api(gates, tunnel.space), client) {
+    let readiness = match (serving_api(dispatchers, tunnel.space), client) {
         (Ok(api), Some(client)) => {
             tunnel.record(TunnelUse::Requests { from });
             return answer_client(tunnels, &api, client, head, payload).await;
@@ -175,20 +175,20 @@ fn admit(
     Ok(mark)
 }
 
-fn serving_api(gates: &Gates, id: SpaceId) -> Result<Arc<Api>, Readiness> {
-    let own = gates.tunnels.settings.region.name;
-    let known = gates.process.spaces.get();
+fn serving_api(dispatchers: &Dispatchers, id: SpaceId) -> Result<Arc<Api>, Readiness> {
+    let own = dispatchers.tunnels.settings.region.name;
+    let known = dispatchers.process.spaces.get();
     let space = known.list.as_ref().and_then(|list| list.get(id));
     let space = space.filter(|space| space.serving().any(|region| region == own));
     let space = space.ok_or_else(|| unavailable("it does not serve the space"))?;
-    let Some(api) = gates.gate(id).and_then(|gate| gate.holder()) else {
+    let Some(api) = dispatchers.dispatcher(id).and_then(|dispatcher| dispatcher.holder()) else {
         // The cause of a failure stays within the space.
         return Err(match known.own.get(&id).map(|report| &report.status) {
             Some(CopyStatus::Failed(_)) => unavailable("its copy has failed"),
             _ => unavailable("its copy is starting"),
         });
     };
-    if gates.tunnels.shutdown.has_begun() {
+    if dispatchers.tunnels.shutdown.has_begun() {
         return Err(unavailable("it is stopping"));
     }
     if space.outside == Outside::Refuse {

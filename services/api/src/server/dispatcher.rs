@@ -1,6 +1,6 @@
-//! A gate gives the requests of one space to its region. The listeners stay bound while that region comes and goes.
+//! A dispatcher gives the requests of one space to its region. The listeners stay bound while that region comes and goes.
 //!
-//! On a node without the lease, the gate gives them to the [relay](super::node).
+//! On a node without the lease, the dispatcher gives them to the [relay](super::node).
 
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -21,7 +21,7 @@ use crate::problem::Problem;
 use crate::request::sessions::SessionCodec;
 
 #[derive(Debug)]
-pub(super) struct Gate {
+pub(super) struct Dispatcher {
     /// `None` stands for `default`.
     pub(super) space: Option<SpaceIdentity>,
     /// The API of the region, or of a follower. Each running request has a reference.
@@ -42,7 +42,7 @@ pub(super) struct Startup {
     pub(super) failure: Option<String>,
 }
 
-impl Gate {
+impl Dispatcher {
     pub(super) fn new(settings: &Settings, relay: Option<NodeRelay>) -> Self {
         Self {
             space: settings.space,

@@ -20,7 +20,7 @@ use tombolo_console::{ConsoleResponse, ENDED_EVENT, ResponseContent};
 use tombolo_region::SubmitError;
 use tombolo_replication::space::SpaceName;
 
-use super::Gates;
+use super::Dispatchers;
 use crate::access::Access;
 use crate::access::logins::has_login_cookie;
 use crate::admin::console::set_headers;
@@ -30,7 +30,7 @@ use crate::server::api::RequestHead;
 use crate::server::host_check;
 use crate::server::node::RELAY;
 
-impl Gates {
+impl Dispatchers {
     /// Answers a request for the console of another space than `default`.
     pub(super) async fn answer_console(
         &self,

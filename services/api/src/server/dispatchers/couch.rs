@@ -5,12 +5,12 @@ use actix_web::body::{BoxBody, MessageBody as _};
 use actix_web::http::header::{self, HeaderValue};
 use serde_json::Value;
 
-use super::Gates;
+use super::Dispatchers;
 use crate::http::route::ListenerKind;
 use crate::problem::Problem;
 use crate::server::api::{MOUNT_METHODS, RequestHead};
 
-impl Gates {
+impl Dispatchers {
     /// Answers with CouchDB's `error` and `reason` beside the problem's members. Returns `None` for other paths.
     pub(super) fn refuse_couch(
         &self,

@@ -2,8 +2,8 @@
 //!
 //! | this region's copy | applications | operators |
 //! |---|---|---|
-//! | founding, member | its gate | its gate |
-//! | joining, leaving | the outsider | its gate |
+//! | founding, member | its dispatcher | its dispatcher |
+//! | joining, leaving | the outsider | its dispatcher |
 //! | erasing, erased, none | the outsider | the outsider |
 
 use core::pin::pin;
@@ -17,23 +17,23 @@ use tombolo_region::{KnownSpaces, SubmitError, in_space};
 use tombolo_replication::space::{CopyState, CopyStatus, Space, SpaceId, SpaceName};
 use tombolo_settings::SpaceIdentity;
 
-use super::{Gates, prefix};
+use super::{Dispatchers, prefix};
 use crate::http::route::{ListenerKind, Property, Route};
 use crate::problem::Problem;
 use crate::request::query::Query;
 use crate::request::sessions::{self, SESSION, SessionCodec};
 use crate::server::api::RequestHead;
-use crate::server::gate::{Gate, failed_copy};
+use crate::server::dispatcher::{Dispatcher, failed_copy};
 use crate::server::node::RELAY;
 use crate::server::redis;
 
 /// The part that answers for a space.
 enum Destination<'a> {
-    Gate(Arc<Gate>),
+    Dispatcher(Arc<Dispatcher>),
     Outsider(&'a Space),
 }
 
-impl Gates {
+impl Dispatchers {
     /// Answers a request whose path has the prefix of a space.
     pub(super) async fn answer_in_space(
         &self,
@@ -83,10 +83,10 @@ impl Gates {
         let route = || Route::parse(head.uri.path(), head.connection.listener);
         let is_local =
             |state: CopyState| state.serves() || state.runs() && route().is_some_and(is_about_copy);
-        let (answered, gate) = match self.destination(&known, name, is_local) {
-            Ok(Destination::Gate(gate)) => {
-                let answered = in_space(logged(name), pin!(gate.answer(head, payload))).await;
-                (answered, Some(gate))
+        let (answered, dispatcher) = match self.destination(&known, name, is_local) {
+            Ok(Destination::Dispatcher(dispatcher)) => {
+                let answered = in_space(logged(name), pin!(dispatcher.answer(head, payload))).await;
+                (answered, Some(dispatcher))
             }
             // No node passes another node's request on.
             Ok(Destination::Outsider(_)) if head.headers.contains_key(&RELAY) => {
@@ -98,7 +98,7 @@ impl Gates {
             Err(problem) => (Err(problem), None),
         };
         answered.unwrap_or_else(|problem| {
-            let mut reply = self.refuse(head, payload, &problem, gate.as_deref());
+            let mut reply = self.refuse(head, payload, &problem, dispatcher.as_deref());
             self.echo_session(name, head, &mut reply);
             reply
         })
@@ -128,8 +128,8 @@ impl Gates {
     ) -> io::Result<()> {
         let known = self.process.spaces.get();
         match self.destination(&known, name, CopyState::serves) {
-            Ok(Destination::Gate(gate)) => {
-                in_space(logged(name), pin!(gate.serve_redis(self.tls(), stream))).await
+            Ok(Destination::Dispatcher(dispatcher)) => {
+                in_space(logged(name), pin!(dispatcher.serve_redis(self.tls(), stream))).await
             }
             Ok(Destination::Outsider(space)) => self.outsider.serve_redis(space, stream).await,
             Err(problem) => redis::refuse(self.tls(), stream, &problem).await,
@@ -145,7 +145,8 @@ impl Gates {
                 let stays =
                     state.is_some_and(|state| state.serves() || state == CopyState::Joining);
                 if !stays
-                    && let Some(api) = self.gate(space.id).and_then(|gate| gate.api.load_full())
+                    && let Some(api) =
+                        self.dispatcher(space.id).and_then(|dispatcher| dispatcher.api.load_full())
                 {
                     api.streams().stop();
                 }
@@ -161,8 +162,8 @@ impl Gates {
         is_local: impl FnOnce(CopyState) -> bool,
     ) -> Result<Destination<'a>, Problem> {
         if name.is_default() {
-            let gate = self.default.get().ok_or(SubmitError::Starting)?;
-            return Ok(Destination::Gate(Arc::clone(gate)));
+            let dispatcher = self.default.get().ok_or(SubmitError::Starting)?;
+            return Ok(Destination::Dispatcher(Arc::clone(dispatcher)));
         }
         let Some(list) = &known.list else {
             return Err(unavailable(name, "this region has not read the list of spaces yet"));
@@ -172,8 +173,8 @@ impl Gates {
         if !space.copy(self.region).is_some_and(|copy| is_local(copy.state)) {
             return Ok(Destination::Outsider(space));
         }
-        if let Some(gate) = self.gate(space.id) {
-            return Ok(Destination::Gate(gate));
+        if let Some(dispatcher) = self.dispatcher(space.id) {
+            return Ok(Destination::Dispatcher(dispatcher));
         }
         Err(match known.own.get(&space.id).map(|report| &report.status) {
             Some(CopyStatus::Failed(cause)) => {
@@ -183,9 +184,12 @@ impl Gates {
         })
     }
 
-    pub(in crate::server) fn gate(&self, id: SpaceId) -> Option<Arc<Gate>> {
-        let gates = self.spaces.load();
-        gates.iter().find(|gate| gate.space.is_some_and(|space| space.id == id)).cloned()
+    pub(in crate::server) fn dispatcher(&self, id: SpaceId) -> Option<Arc<Dispatcher>> {
+        let dispatchers = self.spaces.load();
+        dispatchers
+            .iter()
+            .find(|dispatcher| dispatcher.space.is_some_and(|space| space.id == id))
+            .cloned()
     }
 }
 

@@ -1,4 +1,4 @@
-//! Every request of the process enters here, and goes to the [gate](Gate) of its space.
+//! Every request of the process enters here, and goes to the [dispatcher](Dispatcher) of its space.
 //!
 //! Replaying the journal and confirming the incarnation with peers takes seconds. Meanwhile the answer `starting` lets a
 //! supervisor tell that from a hang, and lets clients retry. Plain text is refused here where TLS is required.
@@ -23,7 +23,7 @@ use tombolo_tls::Tls;
 pub(super) use self::spaces::is_of_cluster;
 use super::api::RequestHead;
 use super::cors::Cors;
-use super::gate::Gate;
+use super::dispatcher::Dispatcher;
 use super::half_close;
 use super::outsider::Outsider;
 use super::tunnel::Tunnels;
@@ -36,23 +36,23 @@ use crate::request::query::Query;
 use crate::request::sessions;
 use crate::telemetry::metrics::CONTENT_TYPE;
 
-/// The gates of a process.
+/// The dispatchers of a process.
 #[derive(Debug)]
-pub(crate) struct Gates {
+pub(crate) struct Dispatchers {
     pub(super) process: Process,
     pub(super) tunnels: Arc<Tunnels>,
-    /// Set if the process is a witness, which has no gate.
+    /// Set if the process is a witness, which has no dispatcher.
     pub(super) witness: Option<Witness>,
     region: RegionId,
     responses: ResponseHeaders,
     cors: Cors,
-    default: OnceLock<Arc<Gate>>,
-    /// The gates of the other local spaces.
-    spaces: ArcSwap<Vec<Arc<Gate>>>,
+    default: OnceLock<Arc<Dispatcher>>,
+    /// The dispatchers of the other local spaces.
+    spaces: ArcSwap<Vec<Arc<Dispatcher>>>,
     outsider: Outsider,
 }
 
-impl Gates {
+impl Dispatchers {
     pub(super) fn new(tunnels: &Arc<Tunnels>) -> Self {
         let Tunnels { process, settings, .. } = &**tunnels;
         let region = settings.region.name;
@@ -69,26 +69,30 @@ impl Gates {
         }
     }
 
-    pub(super) fn open(&self, gate: &Arc<Gate>) {
-        if gate.space.is_none() {
-            self.default.get_or_init(|| Arc::clone(gate));
+    pub(super) fn open(&self, dispatcher: &Arc<Dispatcher>) {
+        if dispatcher.space.is_none() {
+            self.default.get_or_init(|| Arc::clone(dispatcher));
             return;
         }
-        self.spaces.rcu(|gates| {
-            let others = gates.iter().filter(|other| other.space != gate.space);
-            others.chain([gate]).cloned().collect::<Vec<_>>()
+        self.spaces.rcu(|dispatchers| {
+            let others = dispatchers.iter().filter(|other| other.space != dispatcher.space);
+            others.chain([dispatcher]).cloned().collect::<Vec<_>>()
         });
     }
 
-    /// Removes the gate of a space. That of `default` stays.
-    pub(super) fn close(&self, gate: &Arc<Gate>) {
-        self.spaces.rcu(|gates| {
-            gates.iter().filter(|other| !Arc::ptr_eq(other, gate)).cloned().collect::<Vec<_>>()
+    /// Removes the dispatcher of a space. That of `default` stays.
+    pub(super) fn close(&self, dispatcher: &Arc<Dispatcher>) {
+        self.spaces.rcu(|dispatchers| {
+            dispatchers
+                .iter()
+                .filter(|other| !Arc::ptr_eq(other, dispatcher))
+                .cloned()
+                .collect::<Vec<_>>()
         });
     }
 
-    /// Returns the open gates, that of `default` first.
-    pub(super) fn all(&self) -> Vec<Arc<Gate>> {
+    /// Returns the open dispatchers, that of `default` first.
+    pub(super) fn all(&self) -> Vec<Arc<Dispatcher>> {
         self.default.get().into_iter().chain(self.spaces.load().iter()).cloned().collect()
     }
 
@@ -110,9 +114,9 @@ impl Gates {
             _ if head.uri.path().starts_with(SPACES) => {
                 Box::pin(self.answer_in_space(head, &mut payload)).await
             }
-            (Some(gate), _) => match gate.answer(head, &mut payload).await {
+            (Some(dispatcher), _) => match dispatcher.answer(head, &mut payload).await {
                 Ok(reply) => reply,
-                Err(problem) => self.refuse(head, &payload, &problem, Some(gate)),
+                Err(problem) => self.refuse(head, &payload, &problem, Some(dispatcher)),
             },
             (None, None) => self.refuse(head, &payload, &SubmitError::Starting.into(), None),
         };
@@ -125,7 +129,7 @@ impl Gates {
         head: RequestHead<'_>,
         payload: &Payload,
         problem: &Problem,
-        gate: Option<&Gate>,
+        dispatcher: Option<&Dispatcher>,
     ) -> HttpResponse {
         if let Some(reply) = self.refuse_couch(head, problem) {
             return reply;
@@ -136,18 +140,22 @@ impl Gates {
         let cors = (connection.listener == ListenerKind::Api).then_some(cors);
         let preflight = cors
             .and_then(|cors| cors.preflight(route.map(Route::allow), method, headers, responses));
-        let mut reply =
-            preflight.unwrap_or_else(|| match route {
-                Some(Route::Live) if problem.entry().status != StatusCode::FORBIDDEN => {
-                    region::live(responses)
-                }
-                Some(Route::Ready) => self.not_ready(problem),
-                Some(Route::Metrics) if gate.is_some_and(Gate::has_open_metrics) => responses
-                    .reply(StatusCode::OK, CONTENT_TYPE, self.scrape(None).encode().into_bytes()),
-                _ => problem.reply(responses),
-            });
+        let mut reply = preflight.unwrap_or_else(|| match route {
+            Some(Route::Live) if problem.entry().status != StatusCode::FORBIDDEN => {
+                region::live(responses)
+            }
+            Some(Route::Ready) => self.not_ready(problem),
+            Some(Route::Metrics) if dispatcher.is_some_and(Dispatcher::has_open_metrics) => {
+                responses.reply(
+                    StatusCode::OK,
+                    CONTENT_TYPE,
+                    self.scrape(None).encode().into_bytes(),
+                )
+            }
+            _ => problem.reply(responses),
+        });
         // Another space would refuse even the empty session of `default`.
-        let codec = gate.map(|gate| &gate.sessions);
+        let codec = dispatcher.map(|dispatcher| &dispatcher.sessions);
         sessions::echo(codec, headers, Query(uri.query().unwrap_or_default()), &mut reply);
         if let Some(cors) = cors {
             cors.add_headers(headers, &mut reply);

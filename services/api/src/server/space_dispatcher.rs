@@ -1,4 +1,4 @@
-//! The process opens a gate for each local space, and serves one region after another through it.
+//! The process opens a dispatcher for each local space, and serves one region after another through it.
 
 use std::sync::Arc;
 
@@ -6,14 +6,14 @@ use futures_util::future::BoxFuture;
 use tombolo_region::{ForwardHandler, Region};
 
 use super::api::{Api, SharedParts};
-use super::gate::{Gate, Startup};
+use super::dispatcher::{Dispatcher, Startup};
 use super::shutdown::drain;
 use crate::mount::{Mount, SocketService};
 
-/// The gate of one local space. Dropping it closes the gate.
+/// The dispatcher of one local space. Dropping it closes the dispatcher.
 #[derive(Debug)]
-pub struct SpaceGate {
-    pub(super) gate: Arc<Gate>,
+pub struct SpaceDispatcher {
+    pub(super) dispatcher: Arc<Dispatcher>,
     pub(super) shared: SharedParts,
 }
 
@@ -22,12 +22,12 @@ pub struct SpaceGate {
 #[must_use]
 pub struct ServedRegion {
     api: Arc<Api>,
-    gate: Arc<Gate>,
+    dispatcher: Arc<Dispatcher>,
     /// Forwarded requests are answered while this lives.
     _forward_handler: Arc<dyn ForwardHandler>,
 }
 
-impl SpaceGate {
+impl SpaceDispatcher {
     /// Serves `region` through REST, `mounts` and `redis`. It may be a follower. No other region may be served.
     ///
     /// It keeps `redis` even without its listener.
@@ -38,30 +38,34 @@ impl SpaceGate {
         redis: Option<Arc<dyn SocketService>>,
     ) -> ServedRegion {
         self.shared.access.change_role(&region);
-        let nodes = self.gate.nodes().cloned();
+        let nodes = self.dispatcher.nodes().cloned();
         let api = Arc::new(Api::new(region, nodes, self.shared.clone(), mounts, redis));
         let forward_handler: Arc<dyn ForwardHandler> = Arc::new(Api::clone(&api));
         api.cx().region.peers().set_forward_handler(&forward_handler);
-        self.gate.api.store(Some(Arc::clone(&api)));
-        *self.gate.startup() = Startup::default();
-        ServedRegion { api, gate: Arc::clone(&self.gate), _forward_handler: forward_handler }
+        self.dispatcher.api.store(Some(Arc::clone(&api)));
+        *self.dispatcher.startup() = Startup::default();
+        ServedRegion {
+            api,
+            dispatcher: Arc::clone(&self.dispatcher),
+            _forward_handler: forward_handler,
+        }
     }
 
-    /// Tells the gate whether this node has taken the lease and is starting the region.
+    /// Tells the dispatcher whether this node has taken the lease and is starting the region.
     pub fn set_starting(&self, is_starting: bool) {
-        self.gate.startup().has_lease = is_starting;
+        self.dispatcher.startup().has_lease = is_starting;
     }
 
     /// Answers `space_unavailable` with `cause` until a region is served, unless another node holds the lease.
     pub fn set_failed(&self, cause: String) {
-        *self.gate.startup() = Startup { has_lease: false, failure: Some(cause) };
+        *self.dispatcher.startup() = Startup { has_lease: false, failure: Some(cause) };
     }
 }
 
-impl Drop for SpaceGate {
+impl Drop for SpaceDispatcher {
     fn drop(&mut self) {
-        if let Some(gates) = self.shared.gates.upgrade() {
-            gates.close(&self.gate);
+        if let Some(dispatchers) = self.shared.dispatchers.upgrade() {
+            dispatchers.close(&self.dispatcher);
         }
     }
 }
@@ -83,8 +87,8 @@ impl ServedRegion {
 
 impl Drop for ServedRegion {
     fn drop(&mut self) {
-        self.gate.api.store(None);
-        if let Some(nodes) = self.gate.nodes() {
+        self.dispatcher.api.store(None);
+        if let Some(nodes) = self.dispatcher.nodes() {
             nodes.set_serves_reads(false);
         }
         self.api.end_streams();
