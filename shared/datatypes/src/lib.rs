@@ -68,7 +68,8 @@ pub use selector::{Selector, SelectorError, SelectorFault, Steps, TooCostly};
 pub use sharing::set_disposer;
 pub use summary::Footprint;
 pub use types::bounded_counter::{
-    Account, BoundedCounterDelta, BoundedCounterState, Bounds, CounterId, Demand, Stock, Transfer,
+    BoundedCounterDelta, BoundedCounterState, Bounds, Contribution, CounterId, Demand, Stock,
+    Transfer,
 };
 pub use types::counter::{CounterDelta, CounterState, Tallies, Tally};
 pub use types::document::{

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use tombolo_causality::{CollectFew as _, Dot, RegionId, ReplicaId, VersionVector};
 
 pub use self::operate::Transfer;
-pub use self::stock::{Account, Demand, Stock};
+pub use self::stock::{Contribution, Demand, Stock};
 use crate::{
     Basis, CellDeltas, CellMap, Content, CounterState, Crdt, Delta, DeltaHeader, Disputed,
     Footprint, ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError, Presence,
@@ -201,8 +201,11 @@ impl Crdt for BoundedCounterState {
 
     fn footprint(&self) -> Footprint {
         let stocks = self.stocks.values().map(|stock| {
-            let posted = stock.accounts.values().map(|account| memory::of_btree(&account.posted));
-            memory::of_btree(&stock.accounts) + posted.sum::<usize>()
+            let posted = stock
+                .contributions
+                .values()
+                .map(|contribution| memory::of_btree(&contribution.posted));
+            memory::of_btree(&stock.contributions) + posted.sum::<usize>()
         });
         Footprint::of_cells(self).with_own(memory::of_btree(&self.stocks) + stocks.sum::<usize>())
     }

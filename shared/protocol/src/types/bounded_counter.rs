@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use tombolo_causality::{CollectFew as _, ReplicaId};
 use tombolo_datatypes::{
-    Account, BoundedCounterDelta, BoundedCounterState, CounterId, CounterState, Demand, Stock,
+    BoundedCounterDelta, BoundedCounterState, Contribution, CounterId, CounterState, Demand, Stock,
 };
 
 use super::{Format, RowOrigin};
@@ -31,10 +31,10 @@ enum DeltaV1 {
 }
 
 /// The amounts, and the demand with its period.
-type AccountV1 = (ByReplica<i128>, u64, u64);
+type ContributionV1 = (ByReplica<i128>, u64, u64);
 
-/// The counter, its floor, its first value and its accounts.
-type StockV1 = (WireDot, i64, i64, ByReplica<AccountV1>);
+/// The counter, its floor, its first value and its contributions.
+type StockV1 = (WireDot, i64, i64, ByReplica<ContributionV1>);
 
 type RowV1 = (Vec<EntryV1<WireDot>>, Vec<StockV1>);
 
@@ -82,15 +82,16 @@ impl Format for BoundedCounterState {
     fn encode_row(&self, replicas: &mut ReplicaTable) -> Result<Vec<u8>, EncodeError> {
         let claims = encode_live(&self.claims, replicas, |id, replicas| replicas.dot(id.0))?;
         let stocks = self.stocks.values().map(|stock| {
-            let accounts = encode_map(&stock.accounts, replicas, |account, replicas| {
-                let posted = encode_map(&account.posted, replicas, |it, _| Ok(*it))?;
-                Ok((posted, account.demand.amount, account.demand.period))
-            })?;
+            let contributions =
+                encode_map(&stock.contributions, replicas, |contribution, replicas| {
+                    let posted = encode_map(&contribution.posted, replicas, |it, _| Ok(*it))?;
+                    Ok((posted, contribution.demand.amount, contribution.demand.period))
+                })?;
             Ok::<_, EncodeError>((
                 replicas.dot(stock.id.0)?,
                 stock.floor,
                 stock.first_value,
-                accounts,
+                contributions,
             ))
         });
         let row: RowV1 = (claims, collect_exact(stocks)?);
@@ -104,12 +105,12 @@ impl Format for BoundedCounterState {
     ) -> Result<Self, DecodeError> {
         let (claims, stocks): RowV1 = decode_exact(ROW, bytes)?;
         let id = |dot| replicas.dot(dot).map(CounterId);
-        let stocks = stocks.into_iter().map(|(dot, floor, first_value, accounts)| {
-            let accounts = decode_map(accounts, replicas, |(posted, amount, period)| {
+        let stocks = stocks.into_iter().map(|(dot, floor, first_value, contributions)| {
+            let contributions = decode_map(contributions, replicas, |(posted, amount, period)| {
                 let posted = decode_map(posted, replicas, Ok)?;
-                Ok(Account { posted, demand: Demand { amount, period } })
+                Ok(Contribution { posted, demand: Demand { amount, period } })
             })?;
-            Ok::<_, DecodeError>(Stock { id: id(dot)?, floor, first_value, accounts })
+            Ok::<_, DecodeError>(Stock { id: id(dot)?, floor, first_value, contributions })
         });
         let stocks = collect_exact(stocks)?;
         ascending(ROW, stocks.iter().map(|stock| stock.id))?;
@@ -122,7 +123,8 @@ impl Format for BoundedCounterState {
             self.claims.all().map(|claim| &claim.value).collect_few();
         require(ROW, claimed.into_iter().eq(self.stocks.keys()))?;
         self.stocks.values().try_for_each(|stock| {
-            let mut sums = stock.accounts.values().flat_map(|account| account.posted.values());
+            let mut sums =
+                stock.contributions.values().flat_map(|contribution| contribution.posted.values());
             require(ROW, is_creation(stock.floor, stock.first_value) && sums.all(|it| *it != 0))
         })
     }

@@ -1,18 +1,21 @@
 //! Regions give, lend and inherit shares, and judge a shortage.
 
 use tombolo_causality::Dot;
-use tombolo_datatypes::{Account, CounterId, Demand};
+use tombolo_datatypes::{Contribution, CounterId, Demand};
 
 use super::*;
 use crate::fixtures::{founding, region, replica, replica_id};
 
 /// Builds a stock with a floor of 0 from each replica's share and demand.
 fn stock_of(holders: &[(ReplicaId, i128, u64)]) -> Stock {
-    let accounts = holders.iter().map(|&(holder, share, amount)| {
-        (holder, Account { posted: [(holder, share)].into(), demand: Demand { amount, period: 1 } })
+    let contributions = holders.iter().map(|&(holder, share, amount)| {
+        (
+            holder,
+            Contribution { posted: [(holder, share)].into(), demand: Demand { amount, period: 1 } },
+        )
     });
     let id = CounterId(Dot::new(replica("a"), 1));
-    Stock { id, floor: 0, first_value: 0, accounts: accounts.collect() }
+    Stock { id, floor: 0, first_value: 0, contributions: contributions.collect() }
 }
 
 fn shares([a, b, c]: [i128; 3]) -> Stock {

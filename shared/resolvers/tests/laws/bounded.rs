@@ -157,10 +157,10 @@ proptest! {
         let damages: [fn(&mut BoundedCounterState); 4] = [
             |counter| *counter = BoundedCounterState::default(),
             |counter| counter.stocks.values_mut().for_each(|it| it.floor -= 1),
-            |counter| counter.stocks.values_mut().for_each(|it| it.accounts.clear()),
+            |counter| counter.stocks.values_mut().for_each(|it| it.contributions.clear()),
             |counter| {
-                let accounts = counter.stocks.values_mut().flat_map(|it| it.accounts.values_mut());
-                accounts.for_each(|account| account.posted.clear());
+                let contributions = counter.stocks.values_mut().flat_map(|it| it.contributions.values_mut());
+                contributions.for_each(|contribution| contribution.posted.clear());
             },
         ];
         for damage in damages {

@@ -1,6 +1,6 @@
 //! A stock records what each replica has added to each share. The value is the floor plus all shares.
 //!
-//! Only its author writes an account, and its changes arrive in order. So the account of the side that has seen
+//! Only its author writes a contribution, and its changes arrive in order. So the contribution of the side that has seen
 //! more of them is the later one.
 
 use std::collections::BTreeMap;
@@ -22,13 +22,13 @@ pub struct Stock {
     pub floor: i64,
     /// The first value. What exceeds the floor is the creator's share.
     pub first_value: i64,
-    /// The account of each replica that has written the counter. The activation opens the first.
-    pub accounts: BTreeMap<ReplicaId, Account>,
+    /// The contribution of each replica that has written the counter. The activation adds the first.
+    pub contributions: BTreeMap<ReplicaId, Contribution>,
 }
 
 /// The sum of one replica's changes to a counter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Account {
+pub struct Contribution {
     /// The amount that it has added to each share. Has no zero entries.
     pub posted: BTreeMap<ReplicaId, i128>,
     /// Its recent decrements.
@@ -53,12 +53,12 @@ impl Demand {
 
 impl Stock {
     pub(super) fn new(id: CounterId, floor: i64, first_value: i64) -> Self {
-        Self { id, floor, first_value, accounts: BTreeMap::new() }
+        Self { id, floor, first_value, contributions: BTreeMap::new() }
     }
 
     /// Returns true once its claim is known to stand.
     pub fn is_active(&self) -> bool {
-        !self.accounts.is_empty()
+        !self.contributions.is_empty()
     }
 
     /// Returns the exact value.
@@ -94,20 +94,21 @@ impl Stock {
 
     /// Returns the decrements of `region`, decayed to the counter's latest increment or decrement.
     pub fn demand(&self, region: RegionId) -> u64 {
-        let latest = self.accounts.values().map(|it| it.demand.period).max().unwrap_or(0);
-        let own = self.accounts.iter().filter(|(author, _)| author.region == region);
+        let latest = self.contributions.values().map(|it| it.demand.period).max().unwrap_or(0);
+        let own = self.contributions.iter().filter(|(author, _)| author.region == region);
         own.map(|(_, it)| it.demand.amount_in(latest)).fold(0, u64::saturating_add)
     }
 
     /// Lists the terms of all shares.
     fn amounts(&self) -> impl Iterator<Item = (ReplicaId, i128)> {
         let first = (self.id.0.replica, i128::from(self.first_value) - i128::from(self.floor));
-        let posted = self.accounts.values().flat_map(|account| &account.posted);
+        let posted = self.contributions.values().flat_map(|contribution| &contribution.posted);
         posted.map(|(holder, amount)| (*holder, *amount)).chain([first])
     }
 
     pub(super) fn post(&mut self, header: &DeltaHeader<'_>, amounts: &BTreeMap<ReplicaId, i64>) {
-        let Account { posted, demand } = self.accounts.entry(header.dot.replica).or_default();
+        let Contribution { posted, demand } =
+            self.contributions.entry(header.dot.replica).or_default();
         for (holder, amount) in amounts {
             let sum = posted.entry(*holder).or_default();
             *sum = sum.saturating_add((*amount).into());
@@ -122,9 +123,10 @@ impl Stock {
     }
 
     pub(super) fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
-        for (author, theirs) in &other.accounts {
-            if other_seen.get(author) > seen.get(author) || !self.accounts.contains_key(author) {
-                self.accounts.insert(*author, theirs.clone());
+        for (author, theirs) in &other.contributions {
+            if other_seen.get(author) > seen.get(author) || !self.contributions.contains_key(author)
+            {
+                self.contributions.insert(*author, theirs.clone());
             }
         }
     }
@@ -132,9 +134,9 @@ impl Stock {
     pub(super) fn repair(&mut self, other: &mut Self, rules: &Repair<'_>) -> Result<(), Disputed> {
         rules.value_of(&self.id.0.replica, &mut self.floor, &mut other.floor)?;
         rules.value_of(&self.id.0.replica, &mut self.first_value, &mut other.first_value)?;
-        // If one side has no account, the join takes the other's.
-        self.accounts.iter_mut().try_for_each(|(author, ours)| {
-            let theirs = other.accounts.get_mut(author);
+        // If one side has no contribution, the join takes the other's.
+        self.contributions.iter_mut().try_for_each(|(author, ours)| {
+            let theirs = other.contributions.get_mut(author);
             theirs.map_or(Ok(()), |theirs| rules.value_of(author, ours, theirs))
         })
     }

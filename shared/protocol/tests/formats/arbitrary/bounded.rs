@@ -3,7 +3,7 @@
 use proptest::collection::{btree_map, btree_set, vec};
 use proptest::prelude::*;
 use tombolo_datatypes::{
-    Account, BoundedCounterDelta, BoundedCounterState, CounterId, CounterState, Demand, Stock,
+    BoundedCounterDelta, BoundedCounterState, Contribution, CounterId, CounterState, Demand, Stock,
 };
 
 use super::values::{dot, live, number, replica};
@@ -30,19 +30,21 @@ pub(crate) fn delta() -> impl Strategy<Value = BoundedCounterDelta> {
     ]
 }
 
-fn account() -> impl Strategy<Value = Account> {
+fn contribution() -> impl Strategy<Value = Contribution> {
     let sum = (any::<i128>(), 0..128_u32).prop_map(|(sum, shift)| (sum >> shift) | 1);
-    (btree_map(replica(), sum, 0..3), number(), number())
-        .prop_map(|(posted, amount, period)| Account { posted, demand: Demand { amount, period } })
+    (btree_map(replica(), sum, 0..3), number(), number()).prop_map(|(posted, amount, period)| {
+        Contribution { posted, demand: Demand { amount, period } }
+    })
 }
 
 pub(crate) fn state() -> impl Strategy<Value = BoundedCounterState> {
     let claims = vec(id(), 1..3).prop_flat_map(|ids| live(prop::sample::select(ids)));
-    let contents = vec((creation(), btree_map(replica(), account(), 0..3)), 5);
+    let contents = vec((creation(), btree_map(replica(), contribution(), 0..3)), 5);
     (claims, contents).prop_map(|(claims, contents)| {
-        let stocks = claims.all().zip(contents).map(|(claim, ((floor, first_value), accounts))| {
-            (claim.value, Stock { id: claim.value, floor, first_value, accounts })
-        });
+        let stocks =
+            claims.all().zip(contents).map(|(claim, ((floor, first_value), contributions))| {
+                (claim.value, Stock { id: claim.value, floor, first_value, contributions })
+            });
         BoundedCounterState { stocks: stocks.collect(), claims }
     })
 }
