@@ -36,7 +36,7 @@ use tombolo_storage::database::{
 use crate::connection::LOCK_WAIT;
 pub use crate::founding::Founded;
 pub use crate::node::NodeDatabase;
-use crate::pin::Pin;
+use crate::pin::PinnedRevision;
 use crate::pool::{Lane, Pool, Pooled};
 pub use crate::pools::Pools;
 use crate::schema::{Creation, SqlSchema};
@@ -52,7 +52,7 @@ pub struct Postgres {
     schema: SqlSchema,
     lease: Duration,
     /// The last result of [`Database::shared_pin`].
-    shared_pin: Mutex<Weak<Pin>>,
+    shared_pin: Mutex<Weak<PinnedRevision>>,
 }
 
 impl Postgres {
@@ -167,11 +167,11 @@ impl Database for Postgres {
     }
 
     fn pin(&self) -> Result<Box<dyn DatabaseReader>, DatabaseError> {
-        Ok(Box::new(Pin::new(self.take(Lane::Pin)?)?))
+        Ok(Box::new(PinnedRevision::new(self.take(Lane::Pin)?)?))
     }
 
     fn shared_pin(&self) -> Result<Arc<dyn DatabaseReader>, DatabaseError> {
-        Ok(Pin::shared(self)?)
+        Ok(PinnedRevision::shared(self)?)
     }
 
     fn resize_pool(&self) {

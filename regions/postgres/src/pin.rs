@@ -62,13 +62,13 @@ impl SqlSnapshot {
 
 /// One schema in a snapshot.
 #[derive(Debug)]
-pub(crate) struct Pin {
+pub(crate) struct PinnedRevision {
     snapshot: Arc<SqlSnapshot>,
     schema: SqlSchema,
     lock_wait: Duration,
 }
 
-impl Pin {
+impl PinnedRevision {
     pub(crate) fn new(connection: Pooled) -> Result<Self, DatabaseError> {
         let schema = connection.schema.clone();
         Ok(Self { snapshot: SqlSnapshot::begin(connection)?, schema, lock_wait: PINNED_LOCK_WAIT })
@@ -88,7 +88,7 @@ impl Pin {
     }
 }
 
-impl DatabaseReader for Pin {
+impl DatabaseReader for PinnedRevision {
     fn read(
         &self,
         area: Area,

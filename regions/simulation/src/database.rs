@@ -43,7 +43,7 @@ struct DatabaseFaults {
 
 /// A pin, which ends with its connection.
 #[derive(Debug)]
-struct Pin {
+struct PinnedRevision {
     pinned: Box<dyn DatabaseReader>,
     faults: Arc<Mutex<DatabaseFaults>>,
     restarts: u64,
@@ -158,7 +158,7 @@ impl DatabaseReader for SimulatedDatabase {
     }
 }
 
-impl DatabaseReader for Pin {
+impl DatabaseReader for PinnedRevision {
     fn read(
         &self,
         area: Area,
@@ -213,6 +213,6 @@ impl Database for SimulatedDatabase {
     fn pin(&self) -> Result<Box<dyn DatabaseReader>, DatabaseError> {
         let pinned = self.call(|| self.memory.pin())?;
         let faults = Arc::clone(&self.faults);
-        Ok(Box::new(Pin { pinned, faults, restarts: lock(&self.faults).restarts }))
+        Ok(Box::new(PinnedRevision { pinned, faults, restarts: lock(&self.faults).restarts }))
     }
 }

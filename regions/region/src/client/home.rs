@@ -61,7 +61,7 @@ impl ClientCall<'_> {
         if let Routing::Here(tables) = &found {
             let needs_version = tables.iter().any(|table| Freshness::needs_version(Some(table)));
             let freshness = Freshness::new(Some(&tables[0]), freshness.level, freshness.version);
-            self.satisfy(Freshness { is_pinned: true, needs_version, ..freshness }).await?;
+            self.satisfy(Freshness { is_local_only: true, needs_version, ..freshness }).await?;
         }
         Ok(found)
     }

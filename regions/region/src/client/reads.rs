@@ -125,7 +125,7 @@ impl ClientCall<'_> {
             }
             for table in &plan.tables {
                 let freshness = self.freshness_of_read(Some(table), None);
-                let freshness = Freshness { is_pinned: home_tables.is_some(), ..freshness };
+                let freshness = Freshness { is_local_only: home_tables.is_some(), ..freshness };
                 if let Some(reply) = self.satisfy(freshness).await? {
                     return Ok(Served::Elsewhere(reply));
                 }

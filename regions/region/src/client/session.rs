@@ -31,7 +31,7 @@ pub(super) struct Freshness<'a> {
     /// The changes that a condition names.
     pub(super) version: Option<&'a VersionVector>,
     /// True if only this region may answer.
-    pub(super) is_pinned: bool,
+    pub(super) is_local_only: bool,
     /// True if the request is refused when `version` does not arrive. Otherwise that counts as a mismatch.
     pub(super) needs_version: bool,
 }
@@ -52,7 +52,7 @@ impl<'a> Freshness<'a> {
         version: Option<&'a VersionVector>,
     ) -> Self {
         let needs_version = Self::needs_version(table);
-        Self { table, level, staleness_ms_max: None, version, is_pinned: false, needs_version }
+        Self { table, level, staleness_ms_max: None, version, is_local_only: false, needs_version }
     }
 
     /// Returns true if `table` keeps siblings, among which a version names what a write replaces. An unknown table may.
@@ -136,7 +136,7 @@ impl ClientCall<'_> {
         // But the sender of a forwarded request may still find the version elsewhere.
         let is_mismatch = freshness.version.is_some()
             && matches!(met, Err(RequestError::Route(RouteError::Stale)))
-            && (freshness.is_pinned || self.context.hop == Hop::First)
+            && (freshness.is_local_only || self.context.hop == Hop::First)
             && !freshness.needs_version
             && !self.region.health().is_follower();
         if is_mismatch {
@@ -156,11 +156,11 @@ impl ClientCall<'_> {
         if let Some(version) = freshness.version {
             required.join(version);
         }
-        if self.context.hop == Hop::Forwarded && !freshness.is_pinned {
+        if self.context.hop == Hop::Forwarded && !freshness.is_local_only {
             // Answer before the sender's timeout expires.
             wait = wait.min(self.region.settings().replication.forward_timeout / 2);
         }
-        let hop = if freshness.is_pinned { Hop::Forwarded } else { self.context.hop };
+        let hop = if freshness.is_local_only { Hop::Forwarded } else { self.context.hop };
         let mut router = self.region.peers().router(required, wait, hop);
         if let Some(max) = freshness.staleness_ms_max {
             router = router.no_staler_than(max).of_table(freshness.table.map(|table| table.id));

@@ -18,7 +18,7 @@ pub struct MemoryDatabase {
 }
 
 #[derive(Debug)]
-struct Pin {
+struct PinnedRevision {
     copy: MemoryDatabase,
     server: Weak<()>,
 }
@@ -117,7 +117,7 @@ impl DatabaseReader for MemoryDatabase {
     }
 }
 
-impl DatabaseReader for Pin {
+impl DatabaseReader for PinnedRevision {
     fn read(
         &self,
         area: Area,
@@ -188,6 +188,6 @@ impl Database for MemoryDatabase {
     }
 
     fn pin(&self) -> Result<Box<dyn DatabaseReader>, DatabaseError> {
-        Ok(Box::new(Pin { server: Arc::downgrade(&self.server()), copy: self.copy() }))
+        Ok(Box::new(PinnedRevision { server: Arc::downgrade(&self.server()), copy: self.copy() }))
     }
 }
