@@ -50,9 +50,9 @@ impl PipelineJob {
             count += 1;
         }
         let step = Self { pipeline: self.pipeline.first(count), ..self.clone() };
-        let room = self.executor.region.cache_room(table, bytes).await;
+        let reservation = self.executor.region.reserve_cache(table, bytes).await;
         let written = step.write(context, combiner).await;
-        room.settle().await;
+        reservation.settle().await;
         written
     }
 }

@@ -31,7 +31,7 @@ pub use client::{
 };
 pub use escrow::{Deficit, Deficits, Escrow};
 pub use folding::{Fold, FoldMetrics, Folded, ResolverFailure};
-pub use redis_cache::{CacheRoom, RedisCache, RedisTableSize};
+pub use redis_cache::{CacheReservation, RedisCache, RedisTableSize};
 pub use region::Region;
 pub use rendering::{Rendering, render, rendering_bytes};
 pub use resolvers::Resolvers;

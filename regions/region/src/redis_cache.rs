@@ -31,15 +31,15 @@ pub struct RedisCache {
     pub(crate) usage: Arc<RedisUsage>,
 }
 
-/// The room of writes that are under way in a cache.
+/// The bytes that writes under way have reserved in a cache.
 #[derive(Debug)]
-pub struct CacheRoom {
+pub struct CacheReservation {
     usage: Arc<RedisUsage>,
     table: TableId,
     bytes: u64,
 }
 
-impl CacheRoom {
+impl CacheReservation {
     /// Ends the writes. If they were large, it waits until the region has evicted for them.
     pub async fn settle(self) {
         let usage = Arc::clone(&self.usage);
@@ -49,7 +49,7 @@ impl CacheRoom {
     }
 }
 
-impl Drop for CacheRoom {
+impl Drop for CacheReservation {
     fn drop(&mut self) {
         let mut tables = self.usage.lock();
         let Some(table) = tables.by_id.get_mut(&self.table) else { return };
@@ -85,21 +85,21 @@ impl RedisCache {
     }
 
     /// Waits until the cache `table` takes writes of about `bytes`.
-    pub(crate) async fn room(&self, table: TableId, bytes: u64) -> CacheRoom {
+    pub(crate) async fn reserve(&self, table: TableId, bytes: u64) -> CacheReservation {
         let usage = &self.usage;
-        let mut room = CacheRoom { usage: Arc::clone(usage), table, bytes: 0 };
+        let mut reservation = CacheReservation { usage: Arc::clone(usage), table, bytes: 0 };
         let enter = |table: &mut TableUsage| {
             let enters = table.has_room(table.admitted_bytes);
             if enters {
                 table.admitted_bytes += bytes;
-                room.bytes = bytes;
+                reservation.bytes = bytes;
             }
             enters
         };
         if usage.await_room(table, enter).await {
             self.actors.metrics().redis_eviction_waits.inc();
         }
-        room
+        reservation
     }
 
     /// Counts the first `commands` that may go to the leader together.
@@ -115,20 +115,20 @@ impl RedisCache {
     }
 
     /// Waits until each cache that `commands` write takes them.
-    pub(crate) async fn rooms<'a>(
+    pub(crate) async fn reserve_all<'a>(
         &self,
         commands: impl Iterator<Item = &'a ItemCommand>,
-    ) -> Vec<CacheRoom> {
+    ) -> Vec<CacheReservation> {
         let mut added = BTreeMap::<_, u64>::new();
         for command in commands {
             *added.entry(command.item.table).or_default() += added_bytes(command);
         }
         added.retain(|table, bytes| *bytes > 0 && self.step_bytes(table).is_some());
-        let mut rooms = Vec::new();
+        let mut reservations = Vec::new();
         for (table, bytes) in added {
-            rooms.push(self.room(table, bytes).await);
+            reservations.push(self.reserve(table, bytes).await);
         }
-        rooms
+        reservations
     }
 
     /// Records a read through REST, which keeps a key in its cache.

@@ -111,9 +111,9 @@ impl ClientCall<'_> {
             return Err(RequestError::Unsupported(ONLY_SINGLE));
         }
         // A batch takes its room slice by slice.
-        let mut rooms = Vec::new();
+        let mut reservations = Vec::new();
         if self.region.redis_cache().has_caches() && message.building() != Building::InSlices {
-            rooms = Box::pin(self.region.redis_cache().rooms(message.items())).await;
+            reservations = Box::pin(self.region.redis_cache().reserve_all(message.items())).await;
         }
         let sent = if strategy == Strategy::MultiLeader && self.write_concern(strategy) <= 1 {
             self.reserve_change(message).await?;
@@ -121,8 +121,8 @@ impl ClientCall<'_> {
         } else {
             Box::pin(self.coordinate(strategy, message)).await
         };
-        for room in rooms {
-            Box::pin(room.settle()).await;
+        for reservation in reservations {
+            Box::pin(reservation.settle()).await;
         }
         match sent {
             Err(RequestError::Submit(SubmitError::NotHome)) => Ok(Routing::Rerouted),

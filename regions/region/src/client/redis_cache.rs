@@ -15,7 +15,7 @@ use tombolo_replication::{Key, TableId};
 use tombolo_storage::KeyRange;
 
 use super::{ClientContext, RestrictedRegion};
-use crate::redis_cache::{CacheRoom, RedisCache, RedisTableSize};
+use crate::redis_cache::{CacheReservation, RedisCache, RedisTableSize};
 
 /// For this long after a start, a client waits until the keys are counted.
 const COUNT_WAIT: Duration = Duration::from_secs(2);
@@ -47,8 +47,8 @@ impl RestrictedRegion {
     }
 
     /// Waits until the cache `table` takes writes of about `bytes`.
-    pub async fn cache_room(&self, table: TableId, bytes: u64) -> CacheRoom {
-        self.0.redis_cache().room(table, bytes).await
+    pub async fn reserve_cache(&self, table: TableId, bytes: u64) -> CacheReservation {
+        self.0.redis_cache().reserve(table, bytes).await
     }
 
     /// Returns the sizes of the Redis tables whose every key the client may read. It reads nothing.

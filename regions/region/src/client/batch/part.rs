@@ -167,10 +167,10 @@ impl PartMessage {
         home_tables: &[HomeTable],
         inspect: &mut dyn FnMut(&AnsweredSubBatch),
     ) -> Result<(), RequestError> {
-        let mut room = None;
+        let mut siblings = None;
         if self.slicing == Slicing::ByWork && self.tables.iter().any(TableEntries::keeps_siblings) {
             let began = Instant::now();
-            room = Box::pin(call.reserve_siblings(&self.tables)).await?;
+            siblings = Box::pin(call.reserve_siblings(&self.tables)).await?;
             self.deadline += began.elapsed();
         }
         let mut commands = Vec::with_capacity(self.tables.len());
@@ -181,7 +181,7 @@ impl PartMessage {
         let mut has_begun = false;
         let mut is_repeating = false;
         while !rest.is_done() {
-            if let Some(covered) = room.as_ref().and_then(|room| room.entries) {
+            if let Some(covered) = siblings.as_ref().and_then(|siblings| siblings.entries) {
                 let left = covered.saturating_sub(self.answered_in_order());
                 // A retry first reads all records of its earlier attempt.
                 if left == 0 && !is_repeating {
@@ -194,10 +194,11 @@ impl PartMessage {
                 entries.set_commit_point(call.region.peers().commit_point(table));
             }
             let submitted = Instant::now();
-            let mut cache_rooms = Vec::new();
+            let mut cache_reservations = Vec::new();
             if call.region.redis_cache().has_caches() && rest.is_sliced() {
                 rest.keep_first(call.region.redis_cache().step(rest.next_entries()));
-                cache_rooms = Box::pin(call.region.redis_cache().rooms(rest.next_entries())).await;
+                cache_reservations =
+                    Box::pin(call.region.redis_cache().reserve_all(rest.next_entries())).await;
             }
             let memory = call.context.memory.reserved();
             let AnsweredSlice { batch, outcome } =
@@ -210,8 +211,8 @@ impl PartMessage {
                     }
                 };
             rest = batch;
-            for cache_room in cache_rooms {
-                Box::pin(cache_room.settle()).await;
+            for cache_reservation in cache_reservations {
+                Box::pin(cache_reservation.settle()).await;
             }
             match outcome {
                 SliceOutcome::Decided(sub_batches) => {
@@ -237,8 +238,8 @@ impl PartMessage {
                 }
             }
         }
-        if let Some(room) = room {
-            call.context.memory.hold_result(room.reservation);
+        if let Some(siblings) = siblings {
+            call.context.memory.hold_result(siblings.reservation);
         }
         Ok(())
     }

@@ -17,7 +17,7 @@ use super::TableEntries;
 use crate::client::call::ClientCall;
 
 /// The memory for the siblings in a batch's results.
-pub(super) struct SiblingRoom {
+pub(super) struct SiblingReservation {
     /// The number of leading entries that it covers, if not all.
     pub(super) entries: Option<usize>,
     pub(super) reservation: Reservation,
@@ -28,7 +28,7 @@ impl ClientCall<'_> {
     pub(super) async fn reserve_siblings(
         &mut self,
         tables: &[TableEntries],
-    ) -> Result<Option<SiblingRoom>, RequestError> {
+    ) -> Result<Option<SiblingReservation>, RequestError> {
         let budget = self.region.memory();
         let bytes_max = self.region.settings().memory_shares().budget_bytes / 2;
         let view = self.region.data().view();
@@ -61,7 +61,7 @@ impl ClientCall<'_> {
             return Ok(None);
         }
         let reservation = self.context.account(budget).reserve(Purpose::Work, bytes).await?;
-        Ok(Some(SiblingRoom { entries, reservation }))
+        Ok(Some(SiblingReservation { entries, reservation }))
     }
 }
 
