@@ -2,10 +2,10 @@
 
 mod follower;
 mod peer_relay;
+mod ranking;
 #[cfg(test)]
 mod tests;
 mod token_copy;
-mod turns;
 
 use core::sync::atomic::AtomicUsize;
 use core::time::Duration;

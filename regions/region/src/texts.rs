@@ -25,7 +25,7 @@ use tombolo_replication::text_compaction::deleted_content;
 use tombolo_resolvers::{TextDocument, TextEngine, TextError};
 
 use self::cache::TextCache;
-pub(crate) use self::cache::Turn;
+pub(crate) use self::cache::TextLock;
 use self::compactor::TextCompactor;
 use self::memory::check_bound;
 pub(crate) use self::status::TextStatus;
@@ -113,17 +113,17 @@ impl Texts {
     ) -> Result<JsonText, SubmitError> {
         let meter = account.meter();
         let read = async || {
-            let mut turn = self.cache.turn(item).await;
-            let is_cached = turn.slot.as_ref().is_some_and(|cached| !cached.is_ahead_of(state));
+            let mut lock = self.cache.lock_text(item).await;
+            let is_cached = lock.slot.as_ref().is_some_and(|cached| !cached.is_ahead_of(state));
             if !is_cached {
                 self.reserve_load(state, &meter).await?;
             }
-            if turn.slot.as_ref().is_some_and(|cached| cached.is_ahead_of(state)) {
+            if lock.slot.as_ref().is_some_and(|cached| cached.is_ahead_of(state)) {
                 // An older state is loaded apart, and delays no edit.
-                drop(turn);
+                drop(lock);
                 return self.value(&mut None, state).await;
             }
-            self.value(&mut turn.slot, state).await
+            self.value(&mut lock.slot, state).await
         };
         in_time(meter.retry(read)).await
     }

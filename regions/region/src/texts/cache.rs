@@ -23,7 +23,7 @@ pub(crate) struct TextCache(Mutex<ByteLru<ItemKey, Slot>>);
 
 /// The sole use of a text's place in the cache.
 #[derive(Debug)]
-pub(crate) struct Turn<'a> {
+pub(crate) struct TextLock<'a> {
     cache: &'a TextCache,
     item: ItemKey,
     pub(crate) slot: OwnedMutexGuard<Option<Loaded>>,
@@ -47,9 +47,9 @@ impl TextCache {
     }
 
     /// Waits for the earlier users of `item`.
-    pub(crate) async fn turn(&self, item: &ItemKey) -> Turn<'_> {
+    pub(crate) async fn lock_text(&self, item: &ItemKey) -> TextLock<'_> {
         let slot = Arc::clone(self.slots().get_or_default(item, 0));
-        Turn { cache: self, item: item.clone(), slot: slot.lock_owned().await }
+        TextLock { cache: self, item: item.clone(), slot: slot.lock_owned().await }
     }
 
     /// Frees an idle document that exceeds the cache. The last one used stays otherwise.
@@ -69,7 +69,7 @@ impl TextCache {
     }
 }
 
-impl Drop for Turn<'_> {
+impl Drop for TextLock<'_> {
     fn drop(&mut self) {
         let text = self.slot.as_ref().and_then(|loaded| loaded.state.text());
         let bytes = SLOT_BYTES + MEMORY_PER_BYTE * text.map_or(0, |text| text.updates.bytes());
@@ -100,15 +100,15 @@ mod tests {
         let table = TableId(Dot::new("a:0000000000000001:0".parse().unwrap(), 1));
         let item = |nth: usize| ItemKey { table, key: Key::new(&nth.to_string()).unwrap() };
         let cache = TextCache::new(3 * SLOT_BYTES);
-        let _oldest = cache.turn(&item(0)).await;
+        let _oldest = cache.lock_text(&item(0)).await;
         for nth in 1..10 {
-            cache.turn(&item(nth)).await;
+            cache.lock_text(&item(nth)).await;
         }
         assert_eq!(cache.bytes(), 3 * SLOT_BYTES);
-        assert!(cache.turn(&item(0)).now_or_never().is_none());
+        assert!(cache.lock_text(&item(0)).now_or_never().is_none());
 
         let tiny = TextCache::new(0);
-        tiny.turn(&item(0)).await;
+        tiny.lock_text(&item(0)).await;
         assert_eq!(tiny.bytes(), SLOT_BYTES);
         tiny.evict_excess();
         assert_eq!(tiny.bytes(), 0);

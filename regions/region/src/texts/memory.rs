@@ -1,6 +1,6 @@
 //! A text of a million keystrokes is stored in 7 MB, and takes 300 MB in the engine.
 //!
-//! So a text is measured and its memory reserved before it is loaded. A caller gives up its turn while it waits,
+//! So a text is measured and its memory reserved before it is loaded. A caller releases its lock while it waits,
 //! because those behind it may hold the memory. A text that exceeds the region's whole bound is never loaded.
 
 use tombolo_actors::SubmitError;

@@ -147,7 +147,7 @@ impl EvictionDuty {
         if fill.bytes.is_none() || fill.excess() == 0 {
             return 0;
         }
-        let takes_all = fill.regions == 1 || self.has_turn(members, now_ms);
+        let takes_all = fill.regions == 1 || self.is_on_duty(members, now_ms);
         match if takes_all { fill.excess() } else { self.owed().min(fill.excess()) } {
             0 => 0,
             due => due + (fill.bytes_max / AHEAD_DIVISOR).min(AHEAD_BYTES),
@@ -196,7 +196,7 @@ impl EvictionDuty {
         recent.map(|(region, _)| *region)
     }
 
-    fn has_turn(&mut self, members: &[RegionId], now_ms: u64) -> bool {
+    fn is_on_duty(&mut self, members: &[RegionId], now_ms: u64) -> bool {
         let mut quiet_since_ms = *self.exceeded_ms.get_or_insert(now_ms);
         let writers: Vec<_> = self.writers().collect();
         let others = members.iter().filter(|member| !writers.contains(member));

@@ -1,7 +1,7 @@
 //! The leader stores only Yjs updates, and never runs the text engine. So an edit such as "insert at 5" becomes an
 //! update here, before the leader sees it.
 //!
-//! The edits of one text take turns, each until it is durable in this region. An edit that does not fit still
+//! An edit locks its text until it is durable in this region. An edit that does not fit still
 //! goes to the leader, which first looks for its idempotency key and checks its condition.
 
 mod batch;
@@ -79,7 +79,7 @@ impl ClientCall<'_> {
         let returns = command.returns;
         let mut edited: Vec<_> = command.items.iter_mut().enumerate().collect();
         edited.retain(|(_, entry)| needs_engine(region, entry));
-        // All writers take their turns in one order, so they cannot deadlock.
+        // All writers take their locks in one order, so they cannot deadlock.
         edited.sort_by(|(_, one), (_, other)| one.item.cmp(&other.item));
         let account = self.context.account(region.memory());
         let mut editors = Vec::new();

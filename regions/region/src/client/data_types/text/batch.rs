@@ -1,4 +1,4 @@
-//! Edits of one text take turns, so a batch of a hundred would wait for a hundred syncs. It therefore joins
+//! Each edit locks its text, so a batch of a hundred would wait for a hundred syncs. It therefore joins
 //! consecutive edits into one update, unless they have conditions.
 //!
 //! The leader gets a check for each edit that fits, a refusal for each other, and then the update. They form one
@@ -29,7 +29,7 @@ use crate::client::write::empty_command;
 struct JoinedEdits<'a> {
     item: ItemKey,
     entries: &'a [PlacedWrite<'a>],
-    /// A part of one table, whose command gets its operations once it is this call's turn to edit.
+    /// A part of one table, whose command gets its operations once this call has locked its texts.
     part: PartMessage,
     values: TextValues,
 }

@@ -17,13 +17,13 @@ use tombolo_resolvers::{DeletedContent, Edited};
 use super::TextValues;
 use crate::folding::in_time;
 use crate::region::Region;
-use crate::texts::{Loaded, Turn};
+use crate::texts::{Loaded, TextLock};
 
-/// One call's turn to edit a text.
+/// One call's edit of a locked text.
 pub(super) struct TextEditor<'a> {
     region: &'a Region,
-    turn: Turn<'a>,
-    /// The stored state when the turn began.
+    lock: TextLock<'a>,
+    /// The stored state when the lock was taken.
     state: Arc<ItemState>,
     /// The document with the edits that are not stored yet, unless it is too large to keep.
     edited: Option<Loaded>,
@@ -54,7 +54,8 @@ impl<'a> TextEditor<'a> {
         meter: Meter,
     ) -> Result<Self, RequestError> {
         let texts = region.texts();
-        let turn = in_time(async { Ok::<_, SubmitError>(texts.cache.turn(item).await) }).await?;
+        let lock =
+            in_time(async { Ok::<_, SubmitError>(texts.cache.lock_text(item).await) }).await?;
         let view = region.data().complete_view()?;
         let table = view
             .catalog()
@@ -65,12 +66,12 @@ impl<'a> TextEditor<'a> {
             .unwrap_or_else(|| ItemState::new(table.shape.data_type).into());
         let deleted_content = deleted_content(&table.shape);
         drop(view);
-        if turn.slot.is_none() {
+        if lock.slot.is_none() {
             texts.reserve_load(&state, &meter).await?;
         }
         Ok(Self {
             region,
-            turn,
+            lock,
             state,
             edited: None,
             is_edited: false,
@@ -107,7 +108,7 @@ impl<'a> TextEditor<'a> {
         &mut self,
         edits: Vec<Arc<TextEdit>>,
     ) -> Result<(Operation, Vec<Result<(), EditError>>), SubmitError> {
-        let cached = self.turn.slot.take();
+        let cached = self.lock.slot.take();
         let bytes = edits.iter().map(|edit| edit.bytes()).sum();
         let edited =
             self.region.texts().with_document(cached, &self.state, bytes, move |document| {
@@ -115,7 +116,7 @@ impl<'a> TextEditor<'a> {
             });
         let (loaded, Edited { update, results, is_shorter }) = in_time(edited).await?;
         if results.iter().all(Result::is_err) {
-            *self.turn.slot = loaded;
+            *self.lock.slot = loaded;
             return Ok((Operation::Check, results));
         }
         self.edited = loaded;
@@ -137,7 +138,7 @@ impl<'a> TextEditor<'a> {
     async fn creation(&self, mut update: Arc<[u8]>) -> Result<Operation, SubmitError> {
         let deleted = self.state.text().filter(|text| !text.exists() && text.updates.count() > 0);
         if let Some(deleted) = deleted.cloned() {
-            // A turn that began with a cached document has not checked the bound.
+            // An edit that began with a cached document has not checked the bound.
             self.region.texts().measure(&self.state).await?;
             let bytes = deleted.updates.bytes() + update.len();
             let deleted_content = self.deleted_content;
@@ -156,10 +157,10 @@ impl<'a> TextEditor<'a> {
         if !self.is_edited || decided.effect != Effect::Written {
             return;
         }
-        *self.turn.slot = self.edited.map(|edited| edited.stored_in(&decided.state));
+        *self.lock.slot = self.edited.map(|edited| edited.stored_in(&decided.state));
         if let Some(values) = values {
             let value =
-                in_time(self.region.texts().value(&mut self.turn.slot, &decided.state)).await;
+                in_time(self.region.texts().value(&mut self.lock.slot, &decided.state)).await;
             values.add(&decided.item, value);
         }
     }
