@@ -11,9 +11,9 @@ use tombolo_region::GrantedKey;
 use tombolo_region::memory::{Account, MemoryBudget, Purpose, Reservation, SMALL_BYTES};
 
 use crate::close::CloseCause;
-use crate::link::EditorLink;
 use crate::memory::EDITOR_MEMORY_WAIT_MAX;
 use crate::message::YjsMessage;
+use crate::sender::EditorSender;
 
 /// The most events that wait for one room. It also bounds the updates that share a write.
 pub(crate) const ROOM_EVENTS_MAX: usize = 4_096;
@@ -40,11 +40,11 @@ impl EditorRole {
     }
 }
 
-/// An editor as its room knows it. Dropping it closes its link, so none outlives its room.
+/// An editor as its room knows it. Dropping it closes its sender, so none outlives its room.
 #[derive(Debug)]
 pub(crate) struct Editor {
     pub(crate) caller: Caller,
-    pub(crate) link: Arc<EditorLink>,
+    pub(crate) sender: Arc<EditorSender>,
     pub(crate) role: EditorRole,
     /// True while the editor has not yet answered the room's state vector.
     pub(crate) is_asked: bool,
@@ -57,10 +57,10 @@ pub(crate) struct Editor {
 }
 
 impl Editor {
-    pub(crate) fn new(caller: Caller, link: Arc<EditorLink>, role: EditorRole) -> Box<Self> {
+    pub(crate) fn new(caller: Caller, sender: Arc<EditorSender>, role: EditorRole) -> Box<Self> {
         Box::new(Self {
             caller,
-            link,
+            sender,
             role,
             is_asked: false,
             answer: None,
@@ -146,7 +146,7 @@ impl RoomInbox {
 
 impl Drop for Editor {
     fn drop(&mut self) {
-        self.link.close(CloseCause::RoomEnded);
+        self.sender.close(CloseCause::RoomEnded);
         self.answer.iter().for_each(JoinHandle::abort);
     }
 }

@@ -13,13 +13,13 @@ mod close;
 mod count;
 mod hocuspocus;
 mod inbox;
-mod link;
 mod memory;
 mod message;
 mod metrics;
 mod outbox;
 mod room;
 mod rooms;
+mod sender;
 mod socket;
 mod y_websocket;
 

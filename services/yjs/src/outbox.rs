@@ -1,4 +1,4 @@
-//! One editor on a slow link must not hold up its room. So an outbox holds the frames that it has not read yet.
+//! One editor on a slow network must not hold up its room. So an outbox holds the frames that it has not read yet.
 //!
 //! An editor that falls too far behind is cut off, and catches up when it reconnects. Editors share a payload's memory.
 

@@ -77,11 +77,11 @@ impl Room {
             && let Ok(event) = events.try_recv()
         {
             if let RoomEvent::Joined(_, editor) = event {
-                editor.link.close(close.clone());
+                editor.sender.close(close.clone());
             }
         }
         for (id, editor) in core::mem::take(&mut self.editors) {
-            editor.link.close(close.clone());
+            editor.sender.close(close.clone());
             self.remove(id, CloseCause::RoomEnded);
         }
     }
@@ -131,7 +131,7 @@ impl Room {
             match event {
                 RoomEvent::Joined(id, editor) => {
                     // A provider is asked when it asks.
-                    let is_asked_first = !editor.link.is_hocuspocus();
+                    let is_asked_first = !editor.sender.is_hocuspocus();
                     self.editors.insert(id, editor);
                     if is_asked_first {
                         self.request_updates(id);
@@ -187,11 +187,11 @@ impl Room {
             YjsMessage::AwarenessQuery => {
                 round.queries.insert(id);
             }
-            YjsMessage::Update(_) if !may_write && editor.link.is_hocuspocus() => {
-                editor.link.send(&YjsMessage::SyncStatus { is_stored: false });
+            YjsMessage::Update(_) if !may_write && editor.sender.is_hocuspocus() => {
+                editor.sender.send(&YjsMessage::SyncStatus { is_stored: false });
             }
             YjsMessage::Update(_) if !may_write => {
-                editor.link.send(&YjsMessage::Denial("The token may only read this document"));
+                editor.sender.send(&YjsMessage::Denial("The token may only read this document"));
             }
             YjsMessage::Update(update) => {
                 round.edits.push(EditorUpdate { id, update, is_answer: false });
@@ -203,10 +203,10 @@ impl Room {
             YjsMessage::Awareness(states) if may_write => {
                 let merged = self.awareness.merge(&states, Some(id), Instant::now())?;
                 if !merged.removed.is_empty() {
-                    editor.link.send(&self.awareness.message(&merged.removed));
-                    if editor.link.is_hocuspocus() {
+                    editor.sender.send(&self.awareness.message(&merged.removed));
+                    if editor.sender.is_hocuspocus() {
                         // Version 4 raises its clock too, but sends its state only when it is asked.
-                        editor.link.send(&YjsMessage::AwarenessQuery);
+                        editor.sender.send(&YjsMessage::AwarenessQuery);
                     }
                 }
                 self.broadcast_states(&merged.changed);
@@ -238,10 +238,10 @@ impl Room {
         }
     }
 
-    /// Closes an editor's link, and removes its awareness everywhere.
+    /// Closes an editor's sender, and removes its awareness everywhere.
     fn remove(&mut self, id: EditorId, close: CloseCause) {
         if let Some(editor) = self.editors.remove(&id) {
-            editor.link.close(close);
+            editor.sender.close(close);
         }
         self.last_left = Instant::now();
         let removed = self.awareness.remove_editor(id, self.last_left);
@@ -255,7 +255,7 @@ impl Room {
         if !present.is_empty()
             && let Some(editor) = self.editors.get(&id)
         {
-            editor.link.send(&self.awareness.message(&present));
+            editor.sender.send(&self.awareness.message(&present));
         }
     }
 
@@ -269,7 +269,7 @@ impl Room {
     fn broadcast(&self, message: &YjsMessage) {
         let payload = self.rooms.message_bytes.track(payload(&self.account, message.encode()));
         for editor in self.editors.values() {
-            editor.link.push(payload.clone());
+            editor.sender.push(payload.clone());
         }
     }
 

@@ -11,9 +11,9 @@ use tombolo_api::mount::Caller;
 
 use crate::close::CloseCause;
 use crate::inbox::{Editor, EditorRole, RoomEvent};
-use crate::link::EditorLink;
 use crate::message::YjsMessage;
 use crate::rooms::RoomHandle;
+use crate::sender::EditorSender;
 use crate::socket::{EditorSocket, MessageReader, SocketProtocol};
 
 struct YWebsocket {
@@ -29,11 +29,11 @@ pub(crate) fn serve(
     role: EditorRole,
 ) -> HttpResponse {
     let room = Rc::new(room);
-    let link = EditorLink::new(&socket.outbox, Bytes::new());
-    let editor = Some(Editor::new(caller.clone(), Arc::clone(&link), role));
+    let sender = EditorSender::new(&socket.outbox, Bytes::new());
+    let editor = Some(Editor::new(caller.clone(), Arc::clone(&sender), role));
     let protocol = YWebsocket { room: Rc::clone(&room), editor };
     spawn_local(async move {
-        link.closed().await;
+        sender.closed().await;
         room.notify(RoomEvent::Left(room.editor)).await;
     });
     socket.serve(protocol, async move { caller.stopped().await })

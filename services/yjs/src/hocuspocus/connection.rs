@@ -21,10 +21,10 @@ use super::message::{self, DocumentName, ProviderMessage, ProviderVersion};
 use crate::close::CloseCause;
 use crate::count::CountedPlace;
 use crate::inbox::{Editor, EditorRole, RoomEvent};
-use crate::link::EditorLink;
 use crate::message::YjsMessage;
 use crate::outbox::EditorOutbox;
 use crate::rooms::{Rooms, text_table};
+use crate::sender::EditorSender;
 use crate::socket::{MessageReader, SocketProtocol};
 
 /// The time in which a socket must open its first document.
@@ -138,7 +138,7 @@ impl ProviderConnection {
     }
 
     fn document(&self, name: &DocumentName) -> Option<Rc<OpenDocument>> {
-        self.documents.get(name)?.upgrade().filter(|document| document.link.is_open())
+        self.documents.get(name)?.upgrade().filter(|document| document.sender.is_open())
     }
 
     /// A provider does not repeat a denied token. So a refusal that may pass closes the socket instead.
@@ -153,7 +153,7 @@ impl ProviderConnection {
                 if status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS =>
             {
                 if let Some(document) = self.document(name) {
-                    document.link.close(CloseCause::Left);
+                    document.sender.close(CloseCause::Left);
                 }
                 self.outbox.send(name.address(), message::denied(&detail));
                 Ok(())
@@ -188,7 +188,7 @@ impl ProviderConnection {
         }
 
         self.documents.retain(|_, document| {
-            document.upgrade().is_some_and(|document| document.link.is_open())
+            document.upgrade().is_some_and(|document| document.sender.is_open())
         });
         if self.documents.len() == SOCKET_DOCUMENTS_MAX {
             let detail = format!("A socket takes at most {SOCKET_DOCUMENTS_MAX} documents");
@@ -199,11 +199,11 @@ impl ProviderConnection {
         let memory = room.inbox.account.try_reserve(Purpose::Rooms, bytes)?;
         caller.set_account(room.inbox.account.clone());
         self.outbox.send(address.clone(), message::authenticated(role));
-        let link = EditorLink::new(&self.outbox, address.clone());
-        room.notify(RoomEvent::Joined(room.editor, Editor::new(caller, Arc::clone(&link), role)))
+        let sender = EditorSender::new(&self.outbox, address.clone());
+        room.notify(RoomEvent::Joined(room.editor, Editor::new(caller, Arc::clone(&sender), role)))
             .await;
         // Nothing waits from here on, so an editor that has joined always gets the task with which it leaves.
-        let document = OpenDocument::new(room, link, login, memory);
+        let document = OpenDocument::new(room, sender, login, memory);
         self.documents.insert(name.clone(), Rc::downgrade(&document));
         self.anonymous = None;
         let metrics = Arc::clone(&self.rooms.metrics);

@@ -15,16 +15,16 @@ use tombolo_region::memory::Reservation;
 use super::message::{self, ProviderVersion};
 use crate::close::CloseCause;
 use crate::inbox::RoomEvent;
-use crate::link::EditorLink;
 use crate::message::YjsMessage;
 use crate::metrics::YjsMetrics;
 use crate::outbox::EditorOutbox;
 use crate::rooms::RoomHandle;
+use crate::sender::EditorSender;
 use crate::socket::EDITOR_SILENCE_MAX;
 
 pub(super) struct OpenDocument {
     pub(super) room: RoomHandle,
-    pub(super) link: Arc<EditorLink>,
+    pub(super) sender: Arc<EditorSender>,
     pub(super) login: RefCell<Option<Rc<SocketLogin>>>,
     stage: watch::Sender<SyncStage>,
     _memory: Reservation,
@@ -45,12 +45,12 @@ enum SyncStage {
 impl OpenDocument {
     pub(super) fn new(
         room: RoomHandle,
-        link: Arc<EditorLink>,
+        sender: Arc<EditorSender>,
         login: Option<Rc<SocketLogin>>,
         memory: Reservation,
     ) -> Rc<Self> {
         let stage = watch::Sender::new(SyncStage::Opening);
-        Rc::new(Self { room, link, login: RefCell::new(login), stage, _memory: memory })
+        Rc::new(Self { room, sender, login: RefCell::new(login), stage, _memory: memory })
     }
 
     /// Waits for the document's end, tells the provider of a cause that it cannot know, and leaves the room.
@@ -62,10 +62,10 @@ impl OpenDocument {
         metrics: Arc<YjsMetrics>,
     ) {
         tokio::select! {
-            _ = self.link.closed() => {}
-            () = self.abandoned() => self.link.close(CloseCause::Left),
+            _ = self.sender.closed() => {}
+            () = self.abandoned() => self.sender.close(CloseCause::Left),
         }
-        if let Some(cause) = self.link.closed().await
+        if let Some(cause) = self.sender.closed().await
             && *cause != CloseCause::Left
         {
             cause.record(&metrics);
@@ -111,7 +111,7 @@ impl OpenDocument {
 
     pub(super) fn handle_close(&self) {
         if *self.stage.borrow() == SyncStage::Answered {
-            self.link.close(CloseCause::Left);
+            self.sender.close(CloseCause::Left);
         } else {
             self.stage.send_replace(SyncStage::Closing);
         }

@@ -28,7 +28,7 @@ impl Room {
         message: &YjsMessage,
         receipts: &mut RoundReceipts,
     ) {
-        let Some(editor) = self.editors.get_mut(&id).filter(|editor| editor.link.is_hocuspocus())
+        let Some(editor) = self.editors.get_mut(&id).filter(|editor| editor.sender.is_hocuspocus())
         else {
             return;
         };
@@ -61,7 +61,7 @@ impl Room {
                 && let Some(editor) = self.editors.get_mut(&id)
             {
                 editor.has_refused_edits = true;
-                editor.link.send(&YjsMessage::SyncStatus { is_stored: false });
+                editor.sender.send(&YjsMessage::SyncStatus { is_stored: false });
                 // Its token may have changed in this round.
                 self.request_updates(id);
             }
@@ -71,9 +71,9 @@ impl Room {
             if editor.is_asked || editor.has_refused_edits {
                 continue;
             }
-            while editor.unacknowledged > 0 && editor.link.is_open() {
+            while editor.unacknowledged > 0 && editor.sender.is_open() {
                 editor.unacknowledged -= 1;
-                editor.link.send(&YjsMessage::SyncStatus { is_stored: true });
+                editor.sender.send(&YjsMessage::SyncStatus { is_stored: true });
             }
         }
         Ok(())

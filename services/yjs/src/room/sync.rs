@@ -68,7 +68,7 @@ impl Room {
             let Some(editor) = self.editors.get_mut(&id) else { continue };
             // A provider's acknowledgements wait for its reply. They must not overtake the answer, so both leave together.
             let question = editor
-                .link
+                .sender
                 .is_hocuspocus()
                 .then(|| YjsMessage::StateVector(self.document.state_vector()));
             editor.is_asked |= question.is_some();
@@ -78,17 +78,17 @@ impl Room {
                 // A long answer may have to wait for memory, and the other editors go on meanwhile.
                 let account = self.rooms.region.memory().account();
                 let answer = long_answer(self.document.source.clone(), account, size, vector);
-                let link = Arc::clone(&editor.link);
+                let sender = Arc::clone(&editor.sender);
                 let message_bytes = self.rooms.message_bytes.clone();
                 let task = spawn_local(async move {
                     match answer.await {
                         Ok(payload) => {
                             if let Some(question) = &question {
-                                link.send(question);
+                                sender.send(question);
                             }
-                            link.push(message_bytes.track(payload));
+                            sender.push(message_bytes.track(payload));
                         }
-                        Err(close) => link.close(close),
+                        Err(close) => sender.close(close),
                     }
                 });
                 if let Some(earlier) = editor.answer.replace(task) {
@@ -97,10 +97,10 @@ impl Room {
                 continue;
             }
             if let Some(question) = &question {
-                editor.link.send(question);
+                editor.sender.send(question);
             }
             match self.document.source.missing(&stored, vector).await {
-                Ok(update) => editor.link.send(&YjsMessage::Difference(update)),
+                Ok(update) => editor.sender.send(&YjsMessage::Difference(update)),
                 Err(close) => self.remove(id, close),
             }
         }
@@ -136,7 +136,7 @@ impl Room {
         let Some(editor) = self.editors.get_mut(&id) else { return };
         if editor.role == EditorRole::Writer && !editor.is_asked {
             editor.is_asked = true;
-            editor.link.send(&YjsMessage::StateVector(self.document.state_vector()));
+            editor.sender.send(&YjsMessage::StateVector(self.document.state_vector()));
         }
     }
 

@@ -1,6 +1,6 @@
 //! y-websocket opens a socket for each document, but Hocuspocus's providers can share one.
 //!
-//! So a room reaches an editor through a *link*, which names the document in each message and can end alone.
+//! So a room reaches an editor through a *sender*, which names the document in each message and can end alone.
 
 use std::sync::Arc;
 
@@ -13,15 +13,15 @@ use crate::message::YjsMessage;
 use crate::outbox::{EditorOutbox, OutgoingFrame};
 
 #[derive(Debug)]
-pub(crate) struct EditorLink {
+pub(crate) struct EditorSender {
     outbox: Arc<EditorOutbox>,
     /// The encoded name of a provider's document. It is empty for y-websocket.
     address: Bytes,
-    /// Set if the link has ended without its socket.
+    /// Set if the sender has ended without its socket.
     closed: SetOnce<CloseCause>,
 }
 
-impl EditorLink {
+impl EditorSender {
     pub(crate) fn new(outbox: &Arc<EditorOutbox>, address: Bytes) -> Arc<Self> {
         Arc::new(Self { outbox: Arc::clone(outbox), address, closed: SetOnce::new() })
     }
@@ -48,7 +48,7 @@ impl EditorLink {
         }
     }
 
-    /// Ends the link. The first cause counts.
+    /// Closes the sender. The first cause counts.
     ///
     /// A provider tries again only on a new socket. So a cause that may pass ends that too.
     pub(crate) fn close(&self, cause: CloseCause) {
