@@ -4,7 +4,7 @@
 //!   Journal (one owner)                              JournalReader (many, any thread)
 //!     append ─▶ frame, one write                        read_at, frames, segments
 //!     sync ───▶ fdatasync ─▶ publishes the durable end ─────▶ never reads past it
-//!     release_before ─▶ Preparer (another thread): recycles old segments, readies the next
+//!     release_before ─▶ Recycler (another thread): recycles old segments, readies the next
 //!
 //!   journal/00000000000000000007.log   [head frame][frame][frame] … zeros or stale frames
 //!   journal/00000000000000000008.log   the next one, zero-filled ahead of use
@@ -32,11 +32,11 @@ mod bases;
 mod cache;
 mod error;
 mod frame;
-mod preparer;
 mod probe;
 mod read_ahead;
 mod reader;
 mod recovery;
+mod recycler;
 mod remote;
 mod rows;
 pub(crate) mod segment;
@@ -51,8 +51,8 @@ use serde::{Deserialize, Serialize};
 
 pub use error::{AppendError, OpenError, ReadError};
 pub use frame::PAYLOAD_BYTES_MAX;
-pub use preparer::Preparer;
 pub use reader::{JournalReader, StoredFrame, StoredFrames};
+pub use recycler::Recycler;
 pub(crate) use remote::{FollowedJournal, RemoteJournal};
 pub use segment::SegmentInfo;
 pub use store::JournalStore;
@@ -156,7 +156,7 @@ mod tests {
         (read, FRAMES - read)
     }
 
-    /// The preparer and the readers run on their own threads, so segments are recycled during reads.
+    /// The recycler and the readers run on their own threads, so segments are recycled during reads.
     #[test]
     fn every_frame_is_read_or_reported_as_released() {
         let directory = tempfile::tempdir().unwrap();
@@ -171,8 +171,8 @@ mod tests {
             Journal::open(Arc::clone(&disk) as _, &options, Vec::new).unwrap();
         thread::scope(|scope| {
             let (wake, woken) = mpsc::channel();
-            let preparer = journal.preparer();
-            scope.spawn(move || woken.iter().for_each(|()| preparer.prepare().unwrap()));
+            let recycler = journal.recycler();
+            scope.spawn(move || woken.iter().for_each(|()| recycler.run().unwrap()));
             let mut followers = Vec::new();
             let mut synced = Vec::new();
             for _ in 0..2 {

@@ -180,10 +180,10 @@ impl LeaderActor {
 
     /// Prepares the next segment on another thread, so that a rollover need not wait.
     pub(super) fn prepare_segment(&mut self, ctx: &mut Context<Self>) {
-        let Some(preparer) = self.journal.begin_preparation() else { return };
-        let work = host::blocking(move || preparer.prepare());
+        let Some(recycler) = self.journal.begin_recycling() else { return };
+        let work = host::blocking(move || recycler.run());
         Self::spawn_then(ctx, work, |leader, result, ctx| {
-            leader.journal.end_preparation();
+            leader.journal.end_recycling();
             let Ok(Err(error)) = result else { return leader.resume_commits(ctx) };
             if let Some(exhausted) = error.exhausted() {
                 return leader.begin_shortage(exhausted, ctx);
@@ -211,7 +211,7 @@ impl LeaderActor {
         }
         self.commit_pending(ctx);
         self.prepare_segment(ctx);
-        if !self.journal.is_preparing() {
+        if !self.journal.is_recycling() {
             self.resume_commits(ctx);
         }
         ctx.run_later(SPACE_RETRY_INTERVAL, Self::poll_for_space);

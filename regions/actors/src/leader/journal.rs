@@ -10,7 +10,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use tombolo_storage::journal::{JournalPosition, JournalStore, Preparer};
+use tombolo_storage::journal::{JournalPosition, JournalStore, Recycler};
 use tombolo_storage::{CommitGroup, DiskShortage, DiskSpace, Exhausted, LogWriter, StorageError};
 
 use crate::host::clock::instant;
@@ -24,7 +24,7 @@ pub(crate) struct LeaderJournal {
     metrics: Arc<RegionMetrics>,
     disk_space: Arc<DiskSpace>,
     pub(crate) health: Arc<RegionHealth>,
-    is_preparing: bool,
+    is_recycling: bool,
     /// The duration of the last write with its sync.
     pub(super) last_sync: Duration,
     /// Set while a resource is exhausted.
@@ -44,7 +44,7 @@ impl LeaderJournal {
             metrics,
             disk_space,
             health,
-            is_preparing: false,
+            is_recycling: false,
             last_sync: Duration::ZERO,
             shortage: None,
         }
@@ -81,20 +81,20 @@ impl LeaderJournal {
         self.log.release_before(segment);
     }
 
-    /// Returns the preparer to run on another thread, if it has work and is not running.
-    pub(crate) fn begin_preparation(&mut self) -> Option<Preparer> {
-        let preparer = self.log.preparer();
-        let begins = !self.is_preparing && preparer.has_work();
-        self.is_preparing |= begins;
-        begins.then_some(preparer)
+    /// Returns the recycler to run on another thread, if it has work and is not running.
+    pub(crate) fn begin_recycling(&mut self) -> Option<Recycler> {
+        let recycler = self.log.recycler();
+        let begins = !self.is_recycling && recycler.has_work();
+        self.is_recycling |= begins;
+        begins.then_some(recycler)
     }
 
-    pub(crate) fn end_preparation(&mut self) {
-        self.is_preparing = false;
+    pub(crate) fn end_recycling(&mut self) {
+        self.is_recycling = false;
     }
 
-    pub(crate) fn is_preparing(&self) -> bool {
-        self.is_preparing
+    pub(crate) fn is_recycling(&self) -> bool {
+        self.is_recycling
     }
 
     /// Stops the region from accepting writes. Returns true if the shortage is new.

@@ -116,7 +116,7 @@ impl JournalHistory {
             let done = match self.random.below(20) {
                 0..11 => self.append(&mut journal),
                 11..17 => self.sync(&mut journal),
-                17 => journal.preparer().prepare(),
+                17 => journal.recycler().run(),
                 18 => {
                     self.release(&mut journal);
                     Ok(())

@@ -36,7 +36,7 @@ fn an_append_is_one_write_and_a_sync_one_sync_even_into_a_readied_segment() {
     let disk = SimulatedDisk::new(0);
     let (mut journal, reader) = open(&disk);
     for index in 0..6 {
-        journal.preparer().prepare().unwrap();
+        journal.recycler().run().unwrap();
         let before = disk.calls();
         append(&mut journal, &HALF).unwrap();
         let cost = disk.calls().since(&before);
@@ -118,9 +118,9 @@ fn released_segments_are_refused_to_readers_and_written_over() {
     assert_eq!(payloads(&reader).len(), 4);
     assert_eq!(journal.retained_bytes(), 2 * SEGMENT_BYTES);
 
-    assert!(journal.preparer().has_work());
-    journal.preparer().prepare().unwrap();
-    assert!(!journal.preparer().has_work());
+    assert!(journal.recycler().has_work());
+    journal.recycler().run().unwrap();
+    assert!(!journal.recycler().has_work());
     // One released segment became the next, two are spares, and none was created.
     assert_eq!(
         disk.list("journal").unwrap(),
@@ -164,7 +164,7 @@ fn a_full_disk_refuses_appends_until_space_returns() {
     for _ in 0..3 {
         let refused = append(&mut journal, &HALF);
         assert!(matches!(refused, Err(AppendError::DiskFull { segment: 2 })), "{refused:?}");
-        assert!(matches!(journal.preparer().prepare(), Err(AppendError::DiskFull { segment: 2 })));
+        assert!(matches!(journal.recycler().run(), Err(AppendError::DiskFull { segment: 2 })));
     }
     assert_eq!(disk.used_bytes(), SEGMENT_BYTES);
     append(&mut journal, b"small enough for what is left of segment 1").unwrap();
@@ -218,13 +218,13 @@ fn a_refused_write_is_no_part_of_the_journal_after_a_crash() {
 fn the_prepared_segment_is_freed_for_a_refused_write() {
     let disk = SimulatedDisk::new(0);
     let (mut journal, reader) = open(&disk);
-    journal.preparer().prepare().unwrap();
+    journal.recycler().run().unwrap();
     disk.inject(DiskFault::CopyOnWrite);
     disk.inject(DiskFault::SpaceBytesMax(disk.used_bytes()));
     append(&mut journal, &HALF).unwrap();
     assert_eq!(payloads(&reader), [HALF]);
     assert_eq!(disk.list("journal").unwrap().len(), 1);
-    assert!(journal.preparer().has_work());
+    assert!(journal.recycler().has_work());
     disk.heal();
     for _ in 0..4 {
         append(&mut journal, &HALF).unwrap();
@@ -241,7 +241,7 @@ fn without_file_descriptors_the_next_segment_waits_and_no_spare_is_given_up() {
     }
     journal.release_before(4);
     // One released segment becomes segment 6, and two become spares.
-    journal.preparer().prepare().unwrap();
+    journal.recycler().run().unwrap();
     for _ in 0..3 {
         append(&mut journal, &HALF).unwrap();
     }
@@ -272,7 +272,7 @@ fn released_segments_free_space_on_a_full_disk() {
     }
     // The only segment of the right size is reused and filled.
     journal.release_before(2);
-    journal.preparer().prepare().unwrap();
+    journal.recycler().run().unwrap();
     append(&mut journal, &large).unwrap();
     disk.inject(DiskFault::SpaceBytesMax(disk.used_bytes()));
     journal.release_before(5);
@@ -284,7 +284,7 @@ fn released_segments_free_space_on_a_full_disk() {
 fn a_payload_that_does_not_fit_leaks_no_space() {
     let disk = SimulatedDisk::new(0);
     let (mut journal, reader) = open(&disk);
-    journal.preparer().prepare().unwrap();
+    journal.recycler().run().unwrap();
     let used = disk.used_bytes();
     disk.inject(DiskFault::SpaceBytesMax(used + 3000));
     let refused = append(&mut journal, &vec![1; 50_000]);
@@ -306,7 +306,7 @@ fn after_a_failed_sync_every_call_fails_and_readers_see_only_what_was_durable() 
     let before = disk.calls();
     assert!(matches!(journal.sync(), Err(AppendError::Poisoned)));
     assert!(matches!(append(&mut journal, b"late"), Err(AppendError::Poisoned)));
-    assert!(matches!(journal.preparer().prepare(), Err(AppendError::Poisoned)));
+    assert!(matches!(journal.recycler().run(), Err(AppendError::Poisoned)));
     assert_eq!(disk.calls().since(&before).total(), 0);
     assert_eq!(payloads(&reader), [b"durable"]);
 }
@@ -316,7 +316,7 @@ fn a_failed_sync_while_the_next_segment_is_readied_poisons_the_journal_too() {
     let disk = SimulatedDisk::new(0);
     let (mut journal, _) = open(&disk);
     disk.inject(DiskFault::FailSyncData(1));
-    assert!(matches!(journal.preparer().prepare(), Err(AppendError::Failed { .. })));
+    assert!(matches!(journal.recycler().run(), Err(AppendError::Failed { .. })));
     assert!(matches!(append(&mut journal, b"late"), Err(AppendError::Poisoned)));
 }
 
@@ -352,10 +352,10 @@ fn readers_go_on_while_a_sync_stalls_and_see_the_frame_when_it_ends() {
 fn appends_go_on_while_the_next_segment_is_being_readied() {
     let disk = SimulatedDisk::new(0);
     let (mut journal, reader) = open(&disk);
-    let preparer = journal.preparer();
+    let recycler = journal.recycler();
     let gate = disk.stall_next_sync();
     thread::scope(|scope| {
-        let preparing = scope.spawn(move || preparer.prepare());
+        let preparing = scope.spawn(move || recycler.run());
         gate.wait_until_reached();
         append(&mut journal, &HALF).unwrap();
         append(&mut journal, &HALF).unwrap();

@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::cache::FrameCache;
-use super::preparer::Preparation;
+use super::recycler::Recycling;
 use super::rows::{self, FrameRows, frame_key, head_key, start_of};
 use super::view::{JournalView, SharedView};
-use super::{AppendError, JournalOptions, JournalPosition, JournalReader, JournalStore, Preparer};
+use super::{AppendError, JournalOptions, JournalPosition, JournalReader, JournalStore, Recycler};
 use crate::database::{Area, DatabaseError, DatabaseReader, WriteSet};
 use crate::{Lease, StorageError};
 
@@ -126,8 +126,8 @@ impl JournalStore for RemoteJournal {
         self.view.store(view);
     }
 
-    fn preparer(&self) -> Preparer {
-        Preparer::new(self.deletion.clone())
+    fn recycler(&self) -> Recycler {
+        Recycler::new(self.deletion.clone())
     }
 }
 
@@ -144,7 +144,7 @@ impl SegmentDeletion {
     }
 }
 
-impl Preparation for SegmentDeletion {
+impl Recycling for SegmentDeletion {
     fn has_work(&self) -> bool {
         self.first_stored.load(Ordering::Relaxed) < self.view.load().first().segment
     }

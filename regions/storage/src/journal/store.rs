@@ -2,7 +2,7 @@
 
 use core::fmt::Debug;
 
-use super::{AppendError, Journal, JournalPosition, Preparer};
+use super::{AppendError, Journal, JournalPosition, Recycler};
 
 /// The write side of a journal. [`Journal`] documents each method.
 pub trait JournalStore: Send + Debug {
@@ -21,8 +21,8 @@ pub trait JournalStore: Send + Debug {
     /// Releases the segments before `segment`, except the current one.
     fn release_before(&mut self, segment: u64);
 
-    /// Returns a preparer for a background thread.
-    fn preparer(&self) -> Preparer;
+    /// Returns a recycler for a background thread.
+    fn recycler(&self) -> Recycler;
 }
 
 impl JournalStore for Journal {
@@ -46,7 +46,7 @@ impl JournalStore for Journal {
         self.release_before(segment);
     }
 
-    fn preparer(&self) -> Preparer {
-        self.preparer()
+    fn recycler(&self) -> Recycler {
+        self.recycler()
     }
 }

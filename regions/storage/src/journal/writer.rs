@@ -1,7 +1,7 @@
 //! The journal's single writer appends and syncs frames.
 //!
 //! Each frame costs one write, with direct I/O if available, and each sync costs one fdatasync. Rolling over
-//! costs no more if the [`Preparer`] has run: the next file is already durable, and its head shares a write
+//! costs no more if the [`Recycler`] has run: the next file is already durable, and its head shares a write
 //! with its first frame. The previous segment is synced first, so a started segment proves its predecessor
 //! complete.
 
@@ -9,13 +9,13 @@ use std::{io, sync::Arc};
 
 use super::cache::FrameCache;
 use super::frame::{self, FrameRole, FrameTag};
-use super::preparer::{PreparedSegment, SegmentPool};
 use super::reader::SegmentFiles;
 use super::recovery::{self, RecoveredJournal};
+use super::recycler::{PreparedSegment, SegmentPool};
 use super::segment::{FileKind, SegmentHead, fill_zeros};
 use super::view::{JournalView, SharedView};
 use super::{
-    AppendError, JournalOptions, JournalPosition, JournalReader, OpenError, Preparer, SegmentInfo,
+    AppendError, JournalOptions, JournalPosition, JournalReader, OpenError, Recycler, SegmentInfo,
 };
 use crate::disk::exhausted::is_full;
 use crate::disk::{Disk, DiskFile};
@@ -135,7 +135,7 @@ impl Journal {
     }
 
     /// Releases the segments before `segment`, except the current one and the last durable one. Reads fail at
-    /// once; the [`Preparer`] retires the files later.
+    /// once; the [`Recycler`] retires the files later.
     pub fn release_before(&mut self, segment: u64) {
         let durable_end = self.view.load().end;
         let keep_from = segment.min(durable_end.segment);
@@ -163,9 +163,9 @@ impl Journal {
         JournalReader::new(files, Arc::clone(&self.view), Arc::clone(&self.cache))
     }
 
-    /// Returns a preparer for a background thread. Without one, appends prepare segments themselves.
-    pub fn preparer(&self) -> Preparer {
-        Preparer::new(self.pool.clone())
+    /// Returns a recycler for a background thread. Without one, appends prepare segments themselves.
+    pub fn recycler(&self) -> Recycler {
+        Recycler::new(self.pool.clone())
     }
 
     /// Returns true if the current segment takes another frame with this payload.

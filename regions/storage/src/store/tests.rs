@@ -36,7 +36,7 @@ fn released(options: OverlayOptions) -> TestStore {
         region.install(&rest);
     }
     region.journal.release_before(u64::MAX);
-    region.journal.preparer().prepare().unwrap();
+    region.journal.recycler().run().unwrap();
     assert!(region.reader.first().segment > 1);
     region
 }
@@ -191,7 +191,7 @@ fn a_gap_between_state_and_journal_is_refused() {
         region.commit();
     }
     region.journal.release_before(u64::MAX);
-    region.journal.preparer().prepare().unwrap();
+    region.journal.recycler().run().unwrap();
     let (error, ..) = region.reopen_error(OpenMode::Existing, |_| {});
     assert!(matches!(error, StorageError::Mismatched { .. }), "{error}");
 }

@@ -106,7 +106,7 @@ impl<'a> StoreProcess<'a> {
             76..84 => self.materialize(),
             84..91 => self.install(),
             91..93 => self.release(),
-            93..95 => Ok(self.journal.preparer().prepare()?),
+            93..95 => Ok(self.journal.recycler().run()?),
             95..98 => self.ship(),
             98 => {
                 self.held = Some((self.view(), self.model.acknowledged()));

@@ -100,7 +100,7 @@ fn readers_get_the_authors_bytes_after_earlier_segments_are_released() {
         let written = increment(&mut region, &counter, 150);
         let last_segment = region.journal.end().segment;
         region.journal.release_before(last_segment - 1);
-        region.journal.preparer().prepare().unwrap();
+        region.journal.recycler().run().unwrap();
 
         let mut retained = Vec::new();
         let keep = |change: crate::RetainedChange| {

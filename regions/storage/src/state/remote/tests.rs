@@ -223,7 +223,7 @@ fn released_segments_leave_the_database() {
     let entries = || pages::scan(&*database, Area::Journal, ByteRange::all()).count();
     assert!(end.segment > 2 && entries() > 200);
     region.journal.release_before(end.segment);
-    region.journal.preparer().prepare().unwrap();
+    region.journal.recycler().run().unwrap();
     let next = TestStore::leased(&take_over(&database), OVERLAY);
     assert_eq!((next.reader.first().segment, next.reader.end()), (end.segment, end));
     assert_eq!(entries(), 1 + next.reader.frames(next.reader.first()).map(Result::unwrap).count());

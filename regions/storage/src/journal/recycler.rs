@@ -1,4 +1,4 @@
-//! The preparer creates the next segment and retires released ones, off the append path.
+//! The recycler creates the next segment and retires released ones, off the append path.
 //!
 //! ```text
 //!   released n.log ──▶ n.spare ──▶ (next).log ready      or, without a spare, a new file of zeros
@@ -39,37 +39,37 @@ const HEADROOM_BYTES: u64 = 1 << 20;
 
 /// A handle that prepares and retires segments on any thread.
 #[derive(Clone, Debug)]
-pub struct Preparer {
-    work: Arc<dyn Preparation>,
+pub struct Recycler {
+    work: Arc<dyn Recycling>,
 }
 
 /// The background work of a journal.
-pub(super) trait Preparation: Send + Sync + core::fmt::Debug {
+pub(super) trait Recycling: Send + Sync + core::fmt::Debug {
     fn has_work(&self) -> bool;
 
     /// Does one step. Returns false if none was left.
     fn step(&self) -> Result<bool, AppendError>;
 }
 
-impl Preparer {
-    pub(super) fn new(work: Arc<dyn Preparation>) -> Self {
+impl Recycler {
+    pub(super) fn new(work: Arc<dyn Recycling>) -> Self {
         Self { work }
     }
 
-    /// Returns true if [`Self::prepare`] has work. Cheap enough to call after every append, sync and release.
+    /// Returns true if [`Self::run`] has work. Cheap enough to call after every append, sync and release.
     pub fn has_work(&self) -> bool {
         self.work.has_work()
     }
 
     /// Runs all pending steps. May be retried after [exhaustion](AppendError::exhausted) or
     /// [`AppendError::Prepare`].
-    pub fn prepare(&self) -> Result<(), AppendError> {
+    pub fn run(&self) -> Result<(), AppendError> {
         while self.work.step()? {}
         Ok(())
     }
 }
 
-impl Preparation for SegmentPool {
+impl Recycling for SegmentPool {
     fn has_work(&self) -> bool {
         let queue = lock(&self.queue);
         queue.ready.is_none() || !queue.released.is_empty()
@@ -88,7 +88,7 @@ pub(super) struct PreparedSegment {
     pub(super) file_bytes: u64,
 }
 
-/// The segment files that the journal and the preparer share.
+/// The segment files that the journal and the recycler share.
 #[derive(Debug)]
 pub(super) struct SegmentPool {
     disk: Arc<dyn Disk>,
