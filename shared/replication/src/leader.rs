@@ -8,15 +8,15 @@ mod applier;
 mod batch;
 mod claim;
 mod condition;
+mod conflict_limits;
 mod decision;
 mod draft;
 mod expiry;
 mod functions;
 mod horizon;
+mod item_write;
 mod members;
 mod preparation;
-mod prepare;
-mod prune;
 mod pruning;
 mod recording;
 mod reigns;
@@ -35,6 +35,7 @@ use tombolo_resolvers::WriteId;
 
 pub use self::applier::Applier;
 pub use self::batch::{BatchEntries, SubBatch};
+pub use self::conflict_limits::ExpiredConflicts;
 pub use self::decision::{
     AppliedChange, ApplyError, Condition, Decided, DecidedItem, Effect, ItemCommand, PerItem,
     WriteCommand, WriteRefusal,
@@ -43,7 +44,6 @@ pub use self::draft::{CatalogCommand, CatalogDraft};
 pub use self::functions::{FunctionCommand, FunctionRefusal};
 pub use self::members::MemberDecision;
 pub use self::preparation::{JoinedChange, Preparation, Preparer};
-pub use self::prune::ExpiredConflicts;
 pub use self::pruning::{Pruned, Pruning};
 pub use self::reigns::ReignStep;
 pub use self::slice::{SlicedBatch, Slicing};

@@ -12,7 +12,7 @@ use tombolo_causality::{Dot, Epoch, HybridTimestamp, ReplicaId, VersionVector};
 use tombolo_datatypes::{Delta, ItemState, Operation, WriteId};
 
 use super::expiry::has_wholly_expired;
-use super::prepare::Prepared;
+use super::item_write::Prepared;
 use super::write::PreparedEntry;
 use super::{
     AppliedChange, BatchEntries, Decided, DecidedItem, Effect, ItemCommand, Leader, PerItem,

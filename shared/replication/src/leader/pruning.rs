@@ -4,7 +4,7 @@
 //! only a write prunes. So one region authors a delta that replaces the losing writes and writes no value. It is an
 //! ordinary delta, which every release joins. It cannot win over a concurrent write, or lose to one.
 //!
-//! Siblings and revisions are no losing writes, and stay. So do restored values; see [`super::prune`].
+//! Siblings and revisions are no losing writes, and stay. So do restored values; see [`super::conflict_limits`].
 
 use core::iter::zip;
 use std::sync::Arc;
@@ -14,9 +14,9 @@ use tombolo_datatypes::{Delta, ItemLimits, ItemState, Path, Restoration, Work, W
 use tombolo_resolvers::{Resolver, VisibleItem};
 
 use super::expiry::has_wholly_expired;
-use super::prepare::{ALWAYS_FITTING_BYTES, Prepared};
+use super::item_write::{ALWAYS_FITTING_BYTES, Prepared};
 use super::write::{ITEM_BYTES, PreparedEntry};
-use super::{Decided, Leader, PerItem, WriteCommand, WriteRefusal, prune};
+use super::{Decided, Leader, PerItem, WriteCommand, WriteRefusal, conflict_limits};
 use crate::{Catalog, ItemKey, TableShape};
 
 /// The planned delta for one idle item. Planning takes as long as the item is, so the leader leaves it to its caller.
@@ -132,7 +132,7 @@ fn pruning_delta(
     let mut after = state.clone();
     let mut joined_bytes = None;
     while delta.bytes() < bytes_max {
-        prune::prune_all(resolver, &after, &mut delta, bytes_max);
+        conflict_limits::prune_all(resolver, &after, &mut delta, bytes_max);
         after.clean_up(&mut delta);
         if joined_bytes.replace(delta.bytes()) == Some(delta.bytes()) {
             break;

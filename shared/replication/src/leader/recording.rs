@@ -7,7 +7,7 @@ use tombolo_datatypes::OperationError;
 use tombolo_resolvers::{VisibleItem, VisibleValue};
 
 use super::batch::Unrecorded;
-use super::prepare::Prepared;
+use super::item_write::Prepared;
 use super::write::PreparedEntry;
 use super::{Decided, DecidedItem, Effect, Leader, PerItem, WriteRefusal};
 use crate::idempotency::{

@@ -11,7 +11,7 @@ use tombolo_datatypes::{ItemState, Operation, OperationError};
 use tombolo_resolvers::{VisibleItem, WriteId};
 
 use super::batch::Unrecorded;
-use super::prepare::Prepared;
+use super::item_write::Prepared;
 use super::{
     Decided, DecidedItem, Effect, ItemCommand, Leader, PerItem, TurnLimits, WriteCommand,
     WriteRefusal,

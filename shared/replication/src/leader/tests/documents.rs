@@ -3,7 +3,7 @@
 use tombolo_datatypes::{ItemLimits, ItemState, WriteId};
 
 use super::*;
-use crate::leader::prune::prune_conflicts;
+use crate::leader::conflict_limits::prune_conflicts;
 use crate::tentative::{self, Fate, TentativeItem};
 
 const MERGE: ResolverKind = ResolverKind::Merge;

@@ -1,4 +1,4 @@
-//! The leader prepares one item's write: it checks the condition and computes the delta.
+//! The leader computes one item's write: it checks the condition and builds the delta.
 
 use std::sync::Arc;
 
@@ -7,7 +7,9 @@ use tombolo_resolvers::{ResolverKind, Terms};
 
 use super::expiry::is_obstacle;
 use super::preparation::JoinedItem;
-use super::{Condition, ItemCommand, Leader, WriteCommand, WriteRefusal, condition, prune};
+use super::{
+    Condition, ItemCommand, Leader, WriteCommand, WriteRefusal, condition, conflict_limits,
+};
 use crate::gate::delta_protocol_min;
 use crate::{Gate, ItemKey};
 
@@ -100,7 +102,7 @@ impl Leader {
         }
         if state.is_contested() {
             let expired = self.expired_conflicts.of(shape);
-            prune::prune_conflicts(resolver, &state, &mut delta, expired, &self.limits);
+            conflict_limits::prune_conflicts(resolver, &state, &mut delta, expired, &self.limits);
             delta_bytes = delta.bytes();
         }
         if self.applier.horizon().get(&self.replica) > 0 {
