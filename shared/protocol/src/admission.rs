@@ -32,13 +32,13 @@ pub struct AdmissionPolicy<'a> {
 pub struct DialingPeer {
     /// The region that the connection belongs to, if the transport can tell.
     pub peer: Option<RegionId>,
-    /// The standing of the region that the hello names.
-    pub standing: Standing,
+    /// The listener's relation to the region that the hello names.
+    pub relation: PeerRelation,
 }
 
 /// A region's relation to the listener.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum PeerRelation {
     /// It has a link.
     Linked,
     /// It has a link, which an operator has paused here.
@@ -49,8 +49,8 @@ pub enum Standing {
     Unknown,
 }
 
-impl Standing {
-    /// Checks that `peer`, which has this standing at `own`, may exchange packets of the agreement.
+impl PeerRelation {
+    /// Checks that `peer`, which has this relation to `own`, may exchange packets of the agreement.
     pub fn check(self, own: RegionId, peer: RegionId) -> Result<(), HandshakeRefusal> {
         match self {
             Self::Linked | Self::Voter => Ok(()),
@@ -89,10 +89,10 @@ impl AdmissionPolicy<'_> {
             self.check_has_left(hello.region)?;
             return self.protocols.negotiate(hello);
         }
-        self.check_purpose(hello, caller.standing)?;
+        self.check_purpose(hello, caller.relation)?;
         self.check_listed(hello)?;
         let protocol = self.protocols.negotiate(hello)?;
-        caller.standing.check(self.region, hello.region)?;
+        caller.relation.check(self.region, hello.region)?;
         Ok(protocol)
     }
 
@@ -126,7 +126,7 @@ impl AdmissionPolicy<'_> {
         ))
     }
 
-    fn check_purpose(&self, hello: &Hello, standing: Standing) -> Result<(), HandshakeRefusal> {
+    fn check_purpose(&self, hello: &Hello, relation: PeerRelation) -> Result<(), HandshakeRefusal> {
         let unavailable = |detail: &str| Err((RefusalCode::Unavailable, detail.to_owned()));
         if hello.purpose == Purpose::Agree {
             return self.agreement_unavailable.map_or(Ok(()), unavailable);
@@ -135,10 +135,10 @@ impl AdmissionPolicy<'_> {
             return unavailable("this address belongs to a witness; list it in cluster.witnesses");
         };
         self.check_member(members, hello)?;
-        match standing {
-            Standing::Linked | Standing::Paused => Ok(()),
+        match relation {
+            PeerRelation::Linked | PeerRelation::Paused => Ok(()),
             // A member that was just added has no link yet, and will redial.
-            Standing::Voter | Standing::Unknown => Err(self.unknown(hello.region)),
+            PeerRelation::Voter | PeerRelation::Unknown => Err(self.unknown(hello.region)),
         }
     }
 
@@ -229,9 +229,9 @@ mod tests {
     fn admit(
         policy: AdmissionPolicy<'_>,
         hello: &Hello,
-        standing: Standing,
+        relation: PeerRelation,
     ) -> Result<u8, RefusalCode> {
-        policy.admit(hello, DialingPeer { peer: None, standing }).map_err(|(code, _)| code)
+        policy.admit(hello, DialingPeer { peer: None, relation }).map_err(|(code, _)| code)
     }
 
     fn voting(from: &str) -> Hello {
@@ -244,7 +244,7 @@ mod tests {
         let chosen = |min, max| {
             let policy =
                 AdmissionPolicy { protocols: supporting(min, max), ..policy(Some(&members)) };
-            admit(policy, &hello("b"), Standing::Linked)
+            admit(policy, &hello("b"), PeerRelation::Linked)
         };
         assert_eq!(chosen(1, 1), Ok(1));
         assert_eq!(chosen(2, 9), Ok(2));
@@ -265,7 +265,7 @@ mod tests {
                 is_dropped: false,
             };
             let policy = AdmissionPolicy { space: Some(&space), ..policy(Some(&members)) };
-            admit(policy, &Hello { purpose, ..hello(from) }, Standing::Linked).is_ok()
+            admit(policy, &Hello { purpose, ..hello(from) }, PeerRelation::Linked).is_ok()
         };
         assert!(admits("b", CopyState::Leaving, Purpose::CatchUp));
         assert!(!admits("b", CopyState::Erased, Purpose::CatchUp));
@@ -280,11 +280,11 @@ mod tests {
     fn each_refusal_has_its_code() {
         let members = members();
         let policy = policy(Some(&members));
-        let standing = |standing| admit(policy, &hello("b"), standing).unwrap_err();
-        assert_eq!(standing(Standing::Paused), RefusalCode::Paused);
-        assert_eq!(standing(Standing::Voter), RefusalCode::UnknownRegion);
-        assert_eq!(standing(Standing::Unknown), RefusalCode::UnknownRegion);
-        let refused = |hello: &Hello| admit(policy, hello, Standing::Linked).unwrap_err();
+        let relation = |relation| admit(policy, &hello("b"), relation).unwrap_err();
+        assert_eq!(relation(PeerRelation::Paused), RefusalCode::Paused);
+        assert_eq!(relation(PeerRelation::Voter), RefusalCode::UnknownRegion);
+        assert_eq!(relation(PeerRelation::Unknown), RefusalCode::UnknownRegion);
+        let refused = |hello: &Hello| admit(policy, hello, PeerRelation::Linked).unwrap_err();
         assert_eq!(refused(&hello("x")), RefusalCode::UnknownRegion);
         let elsewhere = Hello { cluster: "there".to_owned(), ..hello("b") };
         assert_eq!(refused(&elsewhere), RefusalCode::WrongCluster);
@@ -293,7 +293,7 @@ mod tests {
         let vector = [(replica("gone"), 9)].into_iter().collect();
         assert_eq!(refused(&Hello { vector, ..hello("gone") }), RefusalCode::Removed);
         // A joining region may pull state. It is shipped nothing, and no peer can confirm its identity.
-        assert_eq!(admit(policy, &hello("new"), Standing::Linked), Ok(1));
+        assert_eq!(admit(policy, &hello("new"), PeerRelation::Linked), Ok(1));
         let asks = |purpose| refused(&Hello { purpose, ..hello("new") });
         assert_eq!(asks(Purpose::Identify), RefusalCode::Newcomer);
         assert_eq!(asks(Purpose::Verify), RefusalCode::Unavailable);
@@ -303,22 +303,22 @@ mod tests {
     fn the_agreement_admits_voters_that_are_no_members() {
         let members = members();
         let policy = policy(Some(&members));
-        assert_eq!(admit(policy, &voting("gone"), Standing::Voter), Ok(1));
+        assert_eq!(admit(policy, &voting("gone"), PeerRelation::Voter), Ok(1));
         assert_eq!(
-            admit(policy, &voting("gone"), Standing::Unknown),
+            admit(policy, &voting("gone"), PeerRelation::Unknown),
             Err(RefusalCode::UnknownRegion)
         );
-        assert_eq!(admit(policy, &voting("b"), Standing::Paused), Err(RefusalCode::Paused));
+        assert_eq!(admit(policy, &voting("b"), PeerRelation::Paused), Err(RefusalCode::Paused));
         let busy = AdmissionPolicy { agreement_unavailable: Some("busy"), ..policy };
-        assert_eq!(admit(busy, &voting("b"), Standing::Linked), Err(RefusalCode::Unavailable));
-        assert_eq!(admit(busy, &hello("b"), Standing::Linked), Ok(1));
+        assert_eq!(admit(busy, &voting("b"), PeerRelation::Linked), Err(RefusalCode::Unavailable));
+        assert_eq!(admit(busy, &hello("b"), PeerRelation::Linked), Ok(1));
     }
 
     #[test]
     fn a_witness_admits_only_the_agreement() {
-        assert_eq!(admit(policy(None), &voting("b"), Standing::Voter), Ok(1));
+        assert_eq!(admit(policy(None), &voting("b"), PeerRelation::Voter), Ok(1));
         assert_eq!(
-            admit(policy(None), &hello("b"), Standing::Voter),
+            admit(policy(None), &hello("b"), PeerRelation::Voter),
             Err(RefusalCode::Unavailable)
         );
     }
@@ -328,8 +328,8 @@ mod tests {
         let members = members();
         for (members, hello) in [(Some(&members), hello("b")), (None, voting("b"))] {
             let policy = AdmissionPolicy { needs_certificate: true, ..policy(members) };
-            assert_eq!(admit(policy, &hello, Standing::Linked), Err(RefusalCode::Unavailable));
-            let caller = DialingPeer { peer: Some(region("b")), standing: Standing::Linked };
+            assert_eq!(admit(policy, &hello, PeerRelation::Linked), Err(RefusalCode::Unavailable));
+            let caller = DialingPeer { peer: Some(region("b")), relation: PeerRelation::Linked };
             assert_eq!(policy.admit(&hello, caller), Ok(1));
         }
     }
@@ -341,7 +341,8 @@ mod tests {
         let witness = policy(None);
         for (policy, hello) in [(member, hello("b")), (member, voting("b")), (witness, voting("b"))]
         {
-            let from = |peer| DialingPeer { peer: Some(region(peer)), standing: Standing::Linked };
+            let from =
+                |peer| DialingPeer { peer: Some(region(peer)), relation: PeerRelation::Linked };
             assert_eq!(policy.admit(&hello, from("b")), Ok(1));
             let detail = "the connection is from new, but claims to be b".to_owned();
             assert_eq!(policy.admit(&hello, from("new")), Err((RefusalCode::Malformed, detail)));

@@ -60,7 +60,7 @@ mod wire;
 pub use access::{
     PRINCIPAL_HEADER, TokenFile, TokenReply, TokenRequest, decode_principal, encode_principal,
 };
-pub use admission::{AdmissionPolicy, DialingPeer, Standing};
+pub use admission::{AdmissionPolicy, DialingPeer, PeerRelation};
 pub use agreement::{decode_voter_record, encode_voter_record};
 pub use base_vector::BaseVector;
 pub use borrow::BorrowRequest;

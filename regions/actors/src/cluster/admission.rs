@@ -192,8 +192,8 @@ impl PeerAdmission {
             },
         };
         let may_vote = || transport.is_some_and(|transport| transport.may_vote(region));
-        let standing = self.links.standing(region, may_vote);
-        let admitted = policy.admit(hello, DialingPeer { peer, standing });
+        let relation = self.links.relation(region, may_vote);
+        let admitted = policy.admit(hello, DialingPeer { peer, relation });
         if let Err((RefusalCode::Protocol, reason)) = &admitted {
             self.release_warning
                 .call_once(|| tracing::warn!(peer = %region, %reason, "refused a peer"));

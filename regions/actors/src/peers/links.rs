@@ -19,7 +19,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use arc_swap::ArcSwap;
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
-use tombolo_protocol::{RefusalCode, Standing};
+use tombolo_protocol::{PeerRelation, RefusalCode};
 use tombolo_settings::{Settings, SpaceIdentity};
 use tombolo_storage::Lease;
 use tombolo_tls::Tls;
@@ -204,13 +204,13 @@ impl Links {
         self.peers.load().get(peer).cloned()
     }
 
-    /// Returns the standing of `peer`. `may_vote` decides it if there is no link.
-    pub(crate) fn standing(&self, peer: RegionId, may_vote: impl FnOnce() -> bool) -> Standing {
+    /// Returns the relation of `peer` to this region. `may_vote` decides it if there is no link.
+    pub(crate) fn relation(&self, peer: RegionId, may_vote: impl FnOnce() -> bool) -> PeerRelation {
         match self.get(&peer) {
-            Some(link) if link.is_paused() => Standing::Paused,
-            Some(_) => Standing::Linked,
-            None if may_vote() => Standing::Voter,
-            None => Standing::Unknown,
+            Some(link) if link.is_paused() => PeerRelation::Paused,
+            Some(_) => PeerRelation::Linked,
+            None if may_vote() => PeerRelation::Voter,
+            None => PeerRelation::Unknown,
         }
     }
 

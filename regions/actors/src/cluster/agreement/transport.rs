@@ -219,7 +219,7 @@ impl Transport {
 
     /// Checks that `peer` may still exchange packets.
     fn check(&self, peer: RegionId) -> Result<(), HandshakeRefusal> {
-        self.links.standing(peer, || self.may_vote(peer)).check(self.own.region, peer)
+        self.links.relation(peer, || self.may_vote(peer)).check(self.own.region, peer)
     }
 
     async fn run_connection(

@@ -102,7 +102,7 @@ impl Attempt<'_> {
             dialled.try_open()
         });
         let open = open.ok_or_else(full)?;
-        let key = member.standing.borrow().key;
+        let key = member.probed.borrow().key;
         let Probed { socket, status, .. } = member.dial(listener).await.map_err(not_sent)?;
         match status.readiness {
             Readiness::Serving | Readiness::Impaired => {
@@ -114,11 +114,11 @@ impl Attempt<'_> {
     }
 
     fn idle_tunnel(&self) -> Option<(Upstream, Rc<Upstreams>)> {
-        let standing = self.member.standing.borrow();
+        let probed = self.member.probed.borrow();
         // In doubt, the probe of a new tunnel keeps a write from getting an unknown outcome.
-        let status = standing.status.as_ref().filter(|_| standing.health != Health::Late)?;
+        let status = probed.status.as_ref().filter(|_| probed.health != Health::Late)?;
         let idle = idle_tunnels(status);
-        Some((idle.take(standing.key)?, idle))
+        Some((idle.take(probed.key)?, idle))
     }
 }
 

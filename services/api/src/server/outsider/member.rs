@@ -25,7 +25,7 @@ use crate::server::tunnel::headers::{Readiness, Status, encode_mark};
 /// The most tunnels to one member that are being opened at once.
 const TUNNEL_DIALS_MAX: usize = 64;
 
-/// The source of [`Standing::key`].
+/// The source of [`ProbeSummary::key`].
 static KEYS: AtomicU64 = AtomicU64::new(0);
 
 #[derive(Debug)]
@@ -34,7 +34,7 @@ pub(super) struct Member {
     pub(super) region: RegionId,
     pub(super) address: PeerAddress,
     pub(super) tunnels: Arc<Tunnels>,
-    pub(super) standing: watch::Sender<Standing>,
+    pub(super) probed: watch::Sender<ProbeSummary>,
     /// Each request sets it, and each probe clears it.
     pub(super) is_used: AtomicBool,
     /// True if the last request went here first.
@@ -45,7 +45,7 @@ pub(super) struct Member {
 
 /// The result of the probes.
 #[derive(Debug)]
-pub(super) struct Standing {
+pub(super) struct ProbeSummary {
     pub(super) health: Health,
     /// The shortest round trip since the probes' tunnel was opened. Load does not change it.
     pub(super) round_trip: Duration,
@@ -89,7 +89,7 @@ impl Member {
             region,
             address: address.clone(),
             tunnels: Arc::clone(tunnels),
-            standing: watch::Sender::new(Standing {
+            probed: watch::Sender::new(ProbeSummary {
                 health: Health::Unknown,
                 round_trip: Duration::MAX,
                 status: None,
@@ -103,18 +103,18 @@ impl Member {
     }
 
     pub(super) fn health(&self) -> Health {
-        self.standing.borrow().health
+        self.probed.borrow().health
     }
 
     /// Waits for a health that `is_awaited` accepts.
     pub(super) async fn await_health(&self, is_awaited: fn(Health) -> bool) {
         // The sender lives as long as `self`.
-        self.standing.subscribe().wait_for(|standing| is_awaited(standing.health)).await.ok();
+        self.probed.subscribe().wait_for(|probed| is_awaited(probed.health)).await.ok();
     }
 
     pub(super) fn url(&self, listener: ListenerKind) -> Option<String> {
-        let standing = self.standing.borrow();
-        standing.status.as_ref()?.urls[listener as usize].as_ref().map(ToString::to_string)
+        let probed = self.probed.borrow();
+        probed.status.as_ref()?.urls[listener as usize].as_ref().map(ToString::to_string)
     }
 
     /// Returns the time after which the member counts as silent.

@@ -83,9 +83,9 @@ async fn first_probe(member: &Member) {
 fn rank(mut members: Vec<Arc<Member>>) -> Vec<Arc<Member>> {
     // A probe may change a key during the sort.
     members.sort_by_cached_key(|member| {
-        let standing = member.standing.borrow();
+        let probed = member.probed.borrow();
         let margin = if member.is_chosen.load(Ordering::Relaxed) { Duration::ZERO } else { MARGIN };
-        (standing.health, standing.round_trip.saturating_add(margin))
+        (probed.health, probed.round_trip.saturating_add(margin))
     });
     for (place, member) in members.iter().enumerate() {
         member.is_chosen.store(place == 0, Ordering::Relaxed);

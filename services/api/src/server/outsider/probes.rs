@@ -34,7 +34,7 @@ pub(super) async fn run(mut member: Arc<Member>) {
         }
         if reloads.borrow_and_update().has_changed() {
             socket = None;
-            member.standing.send_modify(|standing| standing.key = new_key());
+            member.probed.send_modify(|probed| probed.key = new_key());
         }
         if member.is_used.swap(false, Ordering::Relaxed) {
             used_at = Instant::now();
@@ -85,9 +85,9 @@ async fn probe(member: &Member, socket: Option<Socket>) -> Option<Socket> {
         Readiness::Unavailable(_) => Health::Down,
     };
     // Only a new health wakes the running requests.
-    member.standing.send_if_modified(|standing| {
-        standing.round_trip = if is_new { round_trip } else { standing.round_trip.min(round_trip) };
-        standing.status = Some(status);
+    member.probed.send_if_modified(|probed| {
+        probed.round_trip = if is_new { round_trip } else { probed.round_trip.min(round_trip) };
+        probed.status = Some(status);
         false
     });
     set_health(member, health);
@@ -96,11 +96,11 @@ async fn probe(member: &Member, socket: Option<Socket>) -> Option<Socket> {
 
 /// Returns true if the health has changed.
 fn set_health(member: &Member, health: Health) -> bool {
-    member.standing.send_if_modified(|standing| {
-        let has_changed = core::mem::replace(&mut standing.health, health) != health;
+    member.probed.send_if_modified(|probed| {
+        let has_changed = core::mem::replace(&mut probed.health, health) != health;
         // The other end of an idle tunnel may be gone without a word.
         if has_changed && matches!(health, Health::Down | Health::Silent) {
-            standing.key = new_key();
+            probed.key = new_key();
         }
         has_changed
     })
