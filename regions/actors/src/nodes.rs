@@ -21,7 +21,7 @@ use tombolo_storage::{NodeRecord, Registry};
 
 use crate::boot::process::Process;
 use crate::cluster::roster::KnownNodes;
-use crate::cluster::roster::claim::LeaseClaim;
+use crate::cluster::roster::candidacy::Candidacy;
 use crate::error::StartError;
 use crate::host::node::Node;
 use crate::host::{self, clock, watch};
@@ -89,10 +89,10 @@ impl Nodes {
             ..NodeRecord::default()
         };
         let metrics = NodeMetrics::default();
-        let known = process.roster.change(&settings, |claim| {
-            claim.own.redis.clone_from(&own.redis);
-            claim.ask(node.id(), Standing::Waiting, None);
-            claim.known.clone()
+        let known = process.roster.change(&settings, |candidacy| {
+            candidacy.own.redis.clone_from(&own.redis);
+            candidacy.ask(node.id(), Standing::Waiting, None);
+            candidacy.known.clone()
         });
         let known = known.unwrap_or_default();
         let own = Mutex::new(own);
@@ -150,7 +150,7 @@ impl Nodes {
     /// Announces whether this node answers reads itself.
     pub fn set_serves_reads(&self, serves_reads: bool) {
         if core::mem::replace(&mut self.record().serves_reads, serves_reads) != serves_reads {
-            self.change_claim(|claim| claim.set_serves_reads(serves_reads));
+            self.change_candidacy(|candidacy| candidacy.set_serves_reads(serves_reads));
             self.process.roster.changed.notify_one();
         }
     }
@@ -230,7 +230,7 @@ impl Nodes {
         }
     }
 
-    fn change_claim(&self, change: impl FnOnce(&mut LeaseClaim)) {
+    fn change_candidacy(&self, change: impl FnOnce(&mut Candidacy)) {
         self.process.roster.change(&self.settings, change);
     }
 

@@ -1,9 +1,9 @@
 //! A registry for each space would cost every node a commit and ten reads a second, for each of them.
 //!
-//! So only `default` has one, and the spaces of a process meet it here. They leave their claims for its next
+//! So only `default` has one, and the spaces of a process meet it here. They leave their candidacies for its next
 //! announcement, and get their part of the other nodes' entries. Those stay while `default`'s database is away.
 
-pub(crate) mod claim;
+pub(crate) mod candidacy;
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ use tombolo_settings::Settings;
 use tombolo_storage::database::DatabaseError;
 use tombolo_storage::{NodeRecord, NodeSpaces};
 
-use self::claim::{LeaseClaim, LeaseKey, settling_time};
+use self::candidacy::{Candidacy, LeaseKey, settling_time};
 use crate::status::spaces::KnownSpaces;
 
 /// A follower pins up to two connections. A node follows one space for each so many in its pool.
@@ -63,7 +63,7 @@ pub(crate) struct Roster {
 
 #[derive(Debug, Default)]
 struct RosterState {
-    claims: BTreeMap<LeaseKey, LeaseClaim>,
+    candidacies: BTreeMap<LeaseKey, Candidacy>,
     own: NodeRecord,
     others: Vec<Arc<NodeRecord>>,
     /// The id in the lease of `default`.
@@ -83,19 +83,19 @@ impl Roster {
         }
     }
 
-    /// Changes the claim of the space that runs on `settings`. Returns `None` for `default`.
+    /// Changes the candidacy of the space that runs on `settings`. Returns `None` for `default`.
     pub(crate) fn change<T>(
         &self,
         settings: &Settings,
-        change: impl FnOnce(&mut LeaseClaim) -> T,
+        change: impl FnOnce(&mut Candidacy) -> T,
     ) -> Option<T> {
         let key = LeaseKey::of(settings)?;
-        let RosterState { claims, others, .. } = &mut *self.state();
-        let claim = claims.entry(key).or_insert_with(|| LeaseClaim::new(key, settings));
-        let before = (claim.announced(), claim.holder);
-        let result = change(claim);
-        if before != (claim.announced(), claim.holder) {
-            claim.publish(others);
+        let RosterState { candidacies, others, .. } = &mut *self.state();
+        let candidacy = candidacies.entry(key).or_insert_with(|| Candidacy::new(key, settings));
+        let before = (candidacy.announced(), candidacy.holder);
+        let result = change(candidacy);
+        if before != (candidacy.announced(), candidacy.holder) {
+            candidacy.publish(others);
             self.changed.notify_one();
         }
         Some(result)
@@ -106,13 +106,13 @@ impl Roster {
         let state = &mut *self.state();
         let is_dropped =
             |id| spaces.list.iter().any(|list| list.get(id).is_some_and(|space| space.is_dropped));
-        state.claims.retain(|key, claim| {
-            claim.check_lease(&state.others);
-            claim.own.standing != Standing::Absent || !is_dropped(key.space)
+        state.candidacies.retain(|key, candidacy| {
+            candidacy.check_lease(&state.others);
+            candidacy.own.standing != Standing::Absent || !is_dropped(key.space)
         });
         let spaces = NodeSpaces {
             is_settled: state.up_since.is_some_and(|since| since.elapsed() >= self.settling_time),
-            leases: state.claims.values().map(LeaseClaim::announced).collect(),
+            leases: state.candidacies.values().map(Candidacy::announced).collect(),
             reports: spaces.own.values().map(Into::into).collect(),
         };
         state.own = NodeRecord { spaces: Some(spaces), ..own };
@@ -129,8 +129,8 @@ impl Roster {
         state.up_since.get_or_insert_with(Instant::now);
         state.default_holder = default_holder;
         if state.others != others {
-            for claim in state.claims.values() {
-                claim.publish(&others);
+            for candidacy in state.candidacies.values() {
+                candidacy.publish(&others);
             }
             state.others = others;
         }
@@ -165,7 +165,7 @@ impl Roster {
     pub(crate) fn placement(&self, spaces: &[SpaceId], dead: Option<u64>) -> (Placement, usize) {
         let state = self.state();
         let own = NodeSpaces {
-            leases: state.claims.values().map(LeaseClaim::announced).collect(),
+            leases: state.candidacies.values().map(Candidacy::announced).collect(),
             ..state.own.spaces.clone().unwrap_or_default()
         };
         let mut nodes: Vec<_> =
@@ -211,10 +211,10 @@ impl RosterState {
     /// The entry of a dead node outlasts its leases.
     fn is_deposed(&self, part: &NodeSpaces, space: SpaceId) -> bool {
         let holder = self
-            .claims
+            .candidacies
             .iter()
             .filter(|(key, _)| key.space == space)
-            .find_map(|(_, claim)| claim.holder);
+            .find_map(|(_, candidacy)| candidacy.holder);
         holder.is_some_and(|holder| part.leases.iter().all(|lease| lease.id != holder))
     }
 }

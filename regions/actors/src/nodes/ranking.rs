@@ -12,7 +12,7 @@ use tombolo_replication::space::{Space, SpaceId};
 use tombolo_storage::Lease;
 
 use super::Nodes;
-use crate::cluster::roster::claim::LeaseClaim;
+use crate::cluster::roster::candidacy::Candidacy;
 use crate::error::StartError;
 
 /// The first node waits for one more look, and so for fresh entries of the others.
@@ -26,14 +26,14 @@ const NEW_SPACE_DELAY: Duration = Duration::from_millis(1_500);
 const RELEASE_CHECKS: u32 = 3;
 const RELEASE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Withdraws the claim of a node that stops asking for the lease.
-struct Candidacy<'a>(&'a Nodes);
+/// Withdraws the candidacy of a node that stops asking for the lease.
+struct WithdrawOnDrop<'a>(&'a Nodes);
 
-impl Drop for Candidacy<'_> {
+impl Drop for WithdrawOnDrop<'_> {
     fn drop(&mut self) {
-        self.0.change_claim(|claim| {
-            if claim.own.standing.is_candidate() {
-                claim.withdraw();
+        self.0.change_candidacy(|candidacy| {
+            if candidacy.own.standing.is_candidate() {
+                candidacy.withdraw();
             }
         });
     }
@@ -42,12 +42,14 @@ impl Drop for Candidacy<'_> {
 impl Nodes {
     /// Waits for this node's turn to take the lease, and renews that until it ends.
     pub async fn acquire(&self) -> Result<Arc<Lease>, StartError> {
-        let _candidacy = Candidacy(self);
+        let _withdraw = WithdrawOnDrop(self);
         let report = |standing| {
-            self.change_claim(|claim| claim.ask(self.node.id(), standing, self.node.holder()));
+            self.change_candidacy(|candidacy| {
+                candidacy.ask(self.node.id(), standing, self.node.holder());
+            });
         };
         let lease = self.node.acquire_in_turn(&report, &|| self.delay()).await?;
-        self.change_claim(|claim| claim.take(&lease));
+        self.change_candidacy(|candidacy| candidacy.take(&lease));
         Ok(lease)
     }
 
@@ -67,7 +69,7 @@ impl Nodes {
             checks = if is_next { checks + 1 } else { 0 };
         }
         tracing::info!("releasing the lease to a node with fewer spaces");
-        self.change_claim(LeaseClaim::release);
+        self.change_candidacy(Candidacy::release);
     }
 
     /// Returns the time for which this node leaves the lease to others, if it is free or its holder is dead.

@@ -8,7 +8,7 @@ use tombolo_storage::database::{Database as _, MemoryDatabase};
 use tombolo_tls::Tls;
 
 use super::*;
-use crate::cluster::roster::claim::settling_time;
+use crate::cluster::roster::candidacy::settling_time;
 
 /// Returns one process's part in each schema. The first is that of `default`.
 fn process(name: &str, schemas: &[Arc<MemoryDatabase>]) -> Vec<Nodes> {
@@ -98,7 +98,7 @@ fn a_node_whose_start_has_failed_asks_again_as_the_last() {
         space.acquire().await.unwrap().release().unwrap();
         tokio::time::pause();
         assert_eq!(standing(), Standing::Absent);
-        space.change_claim(|claim| claim.ask(1, Standing::Watching, None));
+        space.change_candidacy(|candidacy| candidacy.ask(1, Standing::Watching, None));
         assert_eq!(standing(), Standing::Failed);
         tokio::time::advance(settling_time(&space.settings)).await;
         assert_eq!(standing(), Standing::Watching);

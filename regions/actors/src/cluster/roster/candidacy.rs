@@ -1,4 +1,4 @@
-//! A claim is this node's part in the lease of one space. It outlives the space's failures, and remembers them.
+//! A candidacy is this node's part in the lease of one space. It outlives the space's failures, and remembers them.
 //!
 //! ```text
 //!  absent ──▶ waiting, watching ──▶ starting ──▶ holding ── released ──▶ absent; it keeps the lease if that returns
@@ -45,7 +45,7 @@ impl LeaseKey {
 }
 
 #[derive(Debug)]
-pub(crate) struct LeaseClaim {
+pub(crate) struct Candidacy {
     key: LeaseKey,
     pub(crate) own: SpaceLease,
     /// The id in the lease, or 0. It is `None` while this node does not look.
@@ -60,7 +60,7 @@ pub(crate) struct LeaseClaim {
     shortest_pause: Duration,
 }
 
-impl LeaseClaim {
+impl Candidacy {
     pub(crate) fn new(key: LeaseKey, settings: &Settings) -> Self {
         Self {
             key,
@@ -121,7 +121,7 @@ impl LeaseClaim {
         self.own.standing = Standing::Absent;
     }
 
-    /// Ends the claim. For a holder that counts as a failure.
+    /// Ends the candidacy. For a holder that counts as a failure.
     pub(crate) fn withdraw(&mut self) {
         if self.own.standing.is_holder() {
             self.after_failure.begin(self.created.elapsed(), self.shortest_pause);
