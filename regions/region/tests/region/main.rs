@@ -3,9 +3,9 @@
 
 mod checked_view;
 mod disk;
-mod parking;
 mod shared_sync;
 mod turns;
+mod waiting;
 
 use std::io;
 use std::sync::{Arc, Mutex, mpsc};

@@ -44,7 +44,7 @@ fn loads(running: &TestRegion) -> u64 {
     running.region.data().view().collection_use().loads
 }
 
-async fn await_parked(running: &TestRegion, count: u64) {
+async fn await_waiting_writes(running: &TestRegion, count: u64) {
     while running.region.metrics().parked_writes.get() < count {
         yield_now().await;
     }
@@ -64,7 +64,7 @@ async fn writers_of_a_large_item_share_one_load_and_others_pass_them() {
         Ok(())
     });
     let waiting = ["1", "2"].map(|value| spawn_local(running.put("a", value)));
-    await_parked(&running, 2).await;
+    await_waiting_writes(&running, 2).await;
     let passed = running.put("small", "2").await.unwrap().dot.seq;
     drop(release);
     let answers = join_all(waiting).await.into_iter();
@@ -112,12 +112,12 @@ async fn writes_wait_for_the_state_file_until_as_many_wait_as_the_mailbox_takes(
     })
     .await;
     let (release, _) = hold_syncs(&running, STATE);
-    let parked = || running.region.metrics().parked_writes.get();
+    let waiting_writes = || running.region.metrics().parked_writes.get();
     let mut writes = Vec::new();
     let refusal = loop {
-        let before = parked();
+        let before = waiting_writes();
         let write = spawn_local(running.put("k", "1"));
-        while !write.is_finished() && parked() <= before {
+        while !write.is_finished() && waiting_writes() <= before {
             yield_now().await;
         }
         if !write.is_finished() {
