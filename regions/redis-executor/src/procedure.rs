@@ -90,7 +90,8 @@ impl Procedure for RedisProcedure {
 
     fn work(&self) -> Work {
         match &self.work {
-            // Its arguments are few, so it has this allowance because it has exceeded a smaller one.
+            // A small pipeline gets a large allowance only after it has run out of a small one. Its size
+            // then says nothing about its cost, so it counts as a whole turn.
             LeaderWork::Execute { job, allowance }
                 if allowance.steps > Allowance::SMALL.steps && job.pipeline.is_small() =>
             {

@@ -110,7 +110,7 @@ impl ClientCall<'_> {
         if self.guarantees.is_global && strategy.home().is_none() {
             return Err(RequestError::Unsupported(ONLY_SINGLE));
         }
-        // A batch takes its room slice by slice.
+        // A write to a Redis cache first reserves its bytes there. A batch does so later, for each slice.
         let mut reservations = Vec::new();
         if self.region.redis_cache().has_caches() && message.building() != Building::InSlices {
             reservations = Box::pin(self.region.redis_cache().reserve_all(message.items())).await;

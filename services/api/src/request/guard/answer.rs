@@ -98,7 +98,7 @@ impl MessageBody for GuardedBody {
                 other => return other,
             }
         }
-        // A farewell cannot stand within a chunk.
+        // A closing message would corrupt a chunk that is partly sent, so it waits for the end of that chunk.
         if (is_between_chunks || self.farewell.is_none())
             && let Some(last) = self.end()
         {
