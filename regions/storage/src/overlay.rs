@@ -31,7 +31,6 @@ use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::{JournalFrameBuilder, RegionPosition};
 use tombolo_replication::idempotency::{IdempotencyKeyHash, LedgerLimits};
-use tombolo_replication::scheduler::Backlog;
 use tombolo_replication::{Catalog, Exceptions, ItemKey, Key, TableId};
 
 pub use self::changed_items::ChangedItems;
@@ -328,32 +327,6 @@ impl Overlay {
     /// transfer.
     pub fn is_ahead(&self) -> bool {
         !self.position.streams.vector().descends(&self.joined)
-    }
-
-    /// Returns true if the materializer is so far behind that writes should wait.
-    pub fn is_full(&self) -> bool {
-        self.is_overdue_by(|bytes| bytes)
-    }
-
-    /// Returns the lag of the state file behind the layers.
-    pub fn backlog(&self) -> Backlog {
-        if self.has_room_for_bulk() {
-            Backlog::None
-        } else if self.is_full() {
-            Backlog::Full
-        } else if self.is_overdue_by(|bytes| bytes / 2) {
-            Backlog::High
-        } else {
-            Backlog::Low
-        }
-    }
-
-    /// Returns true if the active layer cannot be sealed, and exceeds a sealing size by its `excess`.
-    fn is_overdue_by(&self, excess: fn(usize) -> usize) -> bool {
-        let limit = |bytes: usize| bytes.saturating_add(excess(bytes));
-        !self.has_room()
-            && (self.active.bytes() >= limit(self.options.seal_bytes)
-                || self.active_journaled_bytes >= limit(self.options.replay_bytes))
     }
 
     /// Returns true while a layer or a slice is being written.

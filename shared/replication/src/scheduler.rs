@@ -115,7 +115,7 @@ pub enum Refusal {
 /// The bounds of a scheduler.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// While this many messages wait, no further client's message may.
+    /// While this many messages of clients wait, no further one may.
     pub waiting_max: usize,
     /// The changes of a full group.
     pub group_changes: usize,
@@ -170,7 +170,8 @@ impl<M> Scheduler<M> {
     /// Other senders have one message under way each, and slow down by themselves.
     pub fn hold(&mut self, mut ticket: Ticket, message: M, wait: Wait) {
         let has_begun = ticket.has_waited() || matches!(wait, Wait::OwnLoad(_) | Wait::Staging);
-        if ticket.is_from_client() && !has_begun && self.queues.len() >= self.limits.waiting_max {
+        let is_full = self.queues.client_count() >= self.limits.waiting_max;
+        if is_full && ticket.is_from_client() && !has_begun {
             return self.outputs.push_back(Output::Refuse(message, Refusal::TooManyWaiting));
         }
         self.arrivals += 1;

@@ -7,6 +7,7 @@ use std::vec;
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
+use tokio::task::yield_now;
 use tombolo_datatypes::Work;
 use tombolo_replication::intake::DeliveredChange;
 use tombolo_replication::leader::JoinedChange;
@@ -170,6 +171,12 @@ impl RemainingDelivery {
             return leader.when_room_for_peers(move || send_reply(self.reply, Ok(())));
         }
         let has_room = leader.room_for_peers();
-        LeaderActor::spawn_then(ctx, has_room, |leader, _, ctx| self.begin_chunk(leader, ctx));
+        // If this chunk has spent a turn, the next turn enters the mailbox first. The next chunk would otherwise wait
+        // for it, and cause a commit.
+        let is_due = async {
+            has_room.await.ok();
+            yield_now().await;
+        };
+        LeaderActor::spawn_then(ctx, is_due, |leader, (), ctx| self.begin_chunk(leader, ctx));
     }
 }

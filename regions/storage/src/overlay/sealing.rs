@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use tombolo_causality::VersionVector;
 use tombolo_replication::Catalog;
+use tombolo_replication::scheduler::Backlog;
 
 use super::pins::ReleasedPins;
 use super::{Overlay, StaleHints};
@@ -183,10 +184,36 @@ impl Overlay {
         }
     }
 
+    /// Returns true if the materializer is so far behind that writes should wait.
+    pub fn is_full(&self) -> bool {
+        self.is_overdue_by(|bytes| bytes)
+    }
+
+    /// Returns the lag of the state file behind the layers.
+    pub fn backlog(&self) -> Backlog {
+        if self.has_room_for_bulk() {
+            Backlog::None
+        } else if self.is_full() {
+            Backlog::Full
+        } else if self.is_overdue_by(|bytes| bytes / 2) {
+            Backlog::High
+        } else {
+            Backlog::Low
+        }
+    }
+
+    /// Returns true if the active layer cannot be sealed, and exceeds a sealing size by its `excess`.
+    fn is_overdue_by(&self, excess: fn(usize) -> usize) -> bool {
+        let limit = |bytes: usize| bytes.saturating_add(excess(bytes));
+        !self.has_room()
+            && (self.active.bytes() >= limit(self.options.seal_bytes)
+                || self.active_journaled_bytes >= limit(self.options.replay_bytes))
+    }
+
     /// Returns true if a large change may be staged. Its layer can then be sealed at once, so small writes keep room.
     ///
     /// One change may exceed the share of all layers. The next then waits until the state file has it.
-    pub(super) fn has_room_for_bulk(&self) -> bool {
+    fn has_room_for_bulk(&self) -> bool {
         let share = self.options.seal_bytes.saturating_mul(self.options.sealed_layers_max + 1);
         let sealed_bytes: usize = self.pending.iter().map(|sealed| sealed.layer.bytes()).sum();
         self.has_room() && sealed_bytes < share

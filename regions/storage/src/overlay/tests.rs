@@ -4,6 +4,7 @@ mod large_items;
 mod pins;
 
 use tombolo_datatypes::DataType;
+use tombolo_replication::scheduler::Backlog;
 
 use super::*;
 use crate::test_store::{NEVER_SEALS, SEALS_EACH_GROUP, TestStore, item, number, visible};

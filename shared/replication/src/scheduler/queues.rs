@@ -11,7 +11,10 @@ use super::{Held, Ticket, Wait};
 
 /// All waiting messages, by what they wait for. It holds no empty queue.
 #[derive(Debug)]
-pub(super) struct Queues<M>(BTreeMap<Wait, Queue<M>>);
+pub(super) struct Queues<M> {
+    by_wait: BTreeMap<Wait, Queue<M>>,
+    client_count: usize,
+}
 
 /// A message's virtual end, and its arrival.
 type Place = (Work, Option<u64>);
@@ -25,43 +28,45 @@ struct Queue<M> {
 
 impl<M> Default for Queues<M> {
     fn default() -> Self {
-        Self(BTreeMap::new())
+        Self { by_wait: BTreeMap::new(), client_count: 0 }
     }
 }
 
 impl<M> Queues<M> {
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.by_wait.is_empty()
     }
 
-    pub(super) fn len(&self) -> usize {
-        self.lengths().map(|(_, length)| length).sum()
+    /// Counts the messages of clients.
+    pub(super) fn client_count(&self) -> usize {
+        self.client_count
     }
 
     /// Returns each reason for which messages wait, with their number.
     pub(super) fn lengths(&self) -> impl Iterator<Item = (Wait, usize)> {
-        self.0.iter().map(|(wait, queue)| (*wait, queue.messages.len()))
+        self.by_wait.iter().map(|(wait, queue)| (*wait, queue.messages.len()))
     }
 
     pub(super) fn len_of(&self, wait: Wait) -> usize {
-        self.0.get(&wait).map_or(0, |queue| queue.messages.len())
+        self.by_wait.get(&wait).map_or(0, |queue| queue.messages.len())
     }
 
     pub(super) fn contains(&self, wait: Wait) -> bool {
-        self.0.contains_key(&wait)
+        self.by_wait.contains_key(&wait)
     }
 
     pub(super) fn iter(&self, wait: Wait) -> impl Iterator<Item = &Held<M>> + Clone {
-        self.0.get(&wait).into_iter().flat_map(|queue| queue.messages.values())
+        self.by_wait.get(&wait).into_iter().flat_map(|queue| queue.messages.values())
     }
 
     pub(super) fn first(&self, wait: Wait) -> Option<&Ticket> {
-        self.0.get(&wait)?.messages.first_key_value().map(|(_, held)| &held.ticket)
+        self.by_wait.get(&wait)?.messages.first_key_value().map(|(_, held)| &held.ticket)
     }
 
     pub(super) fn push(&mut self, wait: Wait, held: Held<M>) {
+        self.client_count += usize::from(held.ticket.is_from_client());
         let new = || Queue { messages: BTreeMap::new(), now: Work::NONE };
-        let queue = self.0.entry(wait).or_insert_with(new);
+        let queue = self.by_wait.entry(wait).or_insert_with(new);
         queue.messages.insert((queue.now + held.ticket.work, held.ticket.arrival), held);
     }
 
@@ -75,14 +80,15 @@ impl<M> Queues<M> {
 
     /// Removes the first message whose ticket is accepted.
     fn pop_if(&mut self, wait: Wait, accepts: fn(&Ticket) -> bool) -> Option<Held<M>> {
-        let queue = self.0.get_mut(&wait)?;
+        let queue = self.by_wait.get_mut(&wait)?;
         let (&place, _) = queue.messages.iter().find(|(_, held)| accepts(&held.ticket))?;
         let share_divisor = queue.messages.len();
         let held = queue.messages.remove(&place)?;
         queue.now += Work(held.ticket.work.0.div_ceil(share_divisor));
         if queue.messages.is_empty() {
-            self.0.remove(&wait);
+            self.by_wait.remove(&wait);
         }
+        self.client_count -= usize::from(held.ticket.is_from_client());
         Some(held)
     }
 }
