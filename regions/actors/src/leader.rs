@@ -268,7 +268,8 @@ impl LeaderActor {
         }
     }
 
-    /// Runs `decide` with the home's time. `strong` reads judge deadlines by no later time until its writes are visible.
+    /// Runs `decide` with the home's clock, and holds that clock until the writes are visible. Meanwhile a `strong`
+    /// read cannot see an item as expired that `decide` saw as live.
     fn decide_as_home(&mut self, decide: impl FnOnce(&mut Self, u64)) {
         let clock = Arc::clone(&self.home_clock);
         decide(self, clock.hold());

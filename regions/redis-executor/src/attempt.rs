@@ -164,7 +164,8 @@ pub(crate) fn together_or_singly(
     if let Ok(effects) = attempt(units) {
         return Attempt::Done(effects);
     }
-    // The remaining units will be attempted together again. The single attempts get at least as much time as that wastes.
+    // The caller retries the remaining units together, which may fail again. Single attempts therefore run for at least
+    // as long as the failed attempt took, so that the wasted time stays a bounded share.
     let time = 2 * began.elapsed() + Allowance::SHORT.scripts.time;
     let mut all = UnitEffects::default();
     let mut reply_bytes = 0;
@@ -178,7 +179,7 @@ pub(crate) fn together_or_singly(
         all.seen.join(&effects.seen);
         all.messages.extend(effects.messages);
         all.events.extend(effects.events);
-        // No attempt has reserved the sum of these replies.
+        // Each attempt reserves memory only for its own replies, so stop before their total becomes large.
         if needs_steps || reply_bytes >= SHORT_REPLIES_BYTES || began.elapsed() > time {
             break;
         }

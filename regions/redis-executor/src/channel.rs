@@ -34,7 +34,7 @@ pub struct ChannelMessage {
     pub content: Bytes,
 }
 
-/// What `PUBLISH` must know of a region's subscribers.
+/// A region's subscribers, as `PUBLISH` sees them.
 pub trait Subscribers: Debug + Send + Sync {
     /// Counts the subscriptions that a message on `channel` would reach.
     fn receivers(&self, kind: ChannelKind, channel: &[u8]) -> usize;

@@ -89,7 +89,8 @@ enum Entered {
     Joined(oneshot::Receiver<JoinerOutcome>),
 }
 
-/// The first client's duty to answer the others. If it is dropped before, their outcome is unknown.
+/// The first client of a combination holds this until it has answered the others. If it is dropped earlier, their
+/// outcome is unknown.
 struct CombinationOwner {
     combination: Combination,
     is_removed: bool,

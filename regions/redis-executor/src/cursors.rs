@@ -62,7 +62,7 @@ impl ElementCursors for Executor {
     }
 
     fn save(&self, cursor: u64, name: Bytes) {
-        // The scan searches for a longer name instead. That bounds the memory here.
+        // Long names are not stored, which bounds this cache. A scan has to search for such an element instead.
         if name.len() <= Key::BYTES_MAX {
             lock(&self.cursor_names.0).put(cursor, name);
         }

@@ -36,6 +36,6 @@ pub trait CommandListener: Debug + Send + Sync {
     /// Returns the events that commands must record now.
     fn wanted(&self) -> WantedEvents;
 
-    /// Takes the events of commands that have run on a view, which are misses.
+    /// Takes the events of commands that have only read a view. These events are key misses.
     fn without_change(&self, events: Arc<CommandEvents>);
 }

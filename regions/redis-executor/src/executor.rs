@@ -226,7 +226,7 @@ impl PipelineJob {
         let view = match executed {
             Executed::Here(view) => view,
             Executed::Elsewhere(answer) => {
-                // A read can be repeated, so its answer is dropped if it has no room.
+                // If the memory for the replies cannot be reserved, drop the answer: a read can safely run again.
                 let bytes = Reply::decoded_bytes(&answer);
                 self.memory.cover_replies(bytes).map_err(|_| Interruption::NeedsMemory)?;
                 return Ok(self.read_answer(&answer));

@@ -25,7 +25,7 @@ const REDIS_UNIT_MEMORY_BYTES_MAX: usize = 256 << 20;
 /// Replies up to this size count as part of their connection.
 pub(crate) const SHORT_REPLIES_BYTES: usize = 64 << 10;
 
-/// This much work counts as part of its thread. Few long attempts run at once.
+/// A long attempt may use this much memory without a reservation, because few of them run at once.
 const THREAD_BYTES: usize = 2 << 20;
 
 /// The step by which a running attempt's reservation grows.
@@ -148,7 +148,7 @@ impl UnitMemory {
         match run(if is_reserved { bytes_max } else { THREAD_BYTES }) {
             Err(Abort::NeedsMemory) if is_reserved => Err(Abort::Exhausted),
             Err(Abort::NeedsMemory) => {
-                // The result is a copy of the interpreter's values.
+                // Reserve twice the limit, because the script's result is a copy of the interpreter's values.
                 self.held().need.script = 2 * bytes_max;
                 Err(Abort::NeedsMemory)
             }

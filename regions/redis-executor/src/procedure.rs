@@ -76,7 +76,7 @@ impl Procedure for RedisProcedure {
 
     fn needed_keys(&self) -> Needed {
         match &self.work {
-            // A unit that meets an unloaded key runs again, so any keys will do.
+            // Only the first key must be loaded. A unit that meets an unloaded key is run again later.
             LeaderWork::Execute { allowance: Allowance { leader_work: Some(_), .. }, .. } => {
                 Needed::First(1)
             }

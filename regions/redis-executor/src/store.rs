@@ -25,7 +25,7 @@ use crate::read_set::ReadSet;
 /// The work that opening any key costs. It bounds the keys that the leader checks again.
 const OPENED_KEY_BYTES: usize = 4 << 10;
 
-/// A key that needs no load costs at most this much more. A larger one was in memory.
+/// The most work that is charged for decoding one key. A larger key that needs no load was in memory already.
 const DECODED_KEY_BYTES: usize = 256 << 10;
 
 /// A key with this much memory takes a good part of a second to load.
@@ -39,7 +39,7 @@ const SCANNING_TIME: Duration = Duration::from_secs(5);
 
 /// The thread of an attempt, and the rows that it reads there.
 pub(crate) enum RowSource<'a, 'leader> {
-    /// The procedure has waited for room for its `declared` keys.
+    /// The attempt runs in the leader. The scheduler has already applied backpressure for the `declared` keys.
     Leader {
         table: &'a mut LeaderTable<'leader>,
         declared: &'a [Key],
@@ -50,7 +50,7 @@ pub(crate) enum RowSource<'a, 'leader> {
         view: &'a CheckedView,
         reads: &'a mut ReadSet,
         began: Instant,
-        /// If it is given, a key that is slow to load ends the attempt, and is left here.
+        /// If this is `Some`, a key that is slow to load ends the attempt, and is stored here for the caller to load.
         slow_key: Option<&'a mut Option<Key>>,
     },
 }
@@ -61,7 +61,8 @@ pub(crate) struct AttemptStore<'a, 'leader> {
     source: RowSource<'a, 'leader>,
     /// The database's table, if the source is a view that has it.
     viewed_table: Option<&'a Arc<TableDefinition>>,
-    /// It is `None` once it is overdrawn. Only the next call fails, so one key of any size always fits.
+    /// The remaining work, or `None` once the allowance is exceeded. Only the next call fails, so one key of any size
+    /// always fits.
     work_left: Option<usize>,
     loaded_bytes: usize,
     open_keys: OpenKeys,

@@ -189,8 +189,9 @@ impl Catalog {
 
     /// Adds a table.
     ///
-    /// Definitions are totally ordered, so a name is normally free. If two incarnations of the sequencer
-    /// defined it concurrently, both tables stay, and the same one gets the name in either order of arrival.
+    /// Definitions are totally ordered, so a name is normally free. In earlier releases the sequencer ordered them.
+    /// If two of its incarnations have defined the name, both tables stay, and the same one gets the name in either
+    /// order of arrival.
     pub fn define(&mut self, definition: TableDefinition) {
         let id = definition.id;
         let name = definition.name.clone();
@@ -290,8 +291,8 @@ mod tests {
         assert!(catalog.remove(&definition(2, "a").id) && catalog.by_name("a").is_none());
     }
 
-    /// This happens if an old copy of the sequencer's directory returns after another incarnation reused the
-    /// name.
+    /// In earlier releases the sequencer ordered the definitions, and a name could clash.
+    /// This happened if an old copy of the sequencer's directory returned after another incarnation reused the name.
     #[test]
     fn a_name_clash_resolves_alike_in_either_order() {
         let (one, mut other) = (definition(8, "a"), definition(1, "a"));

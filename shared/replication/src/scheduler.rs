@@ -275,7 +275,8 @@ impl<M> Scheduler<M> {
                 Some(Output::Refuse(held.message, Refusal::NotWritable))
             }
             LeaderStatus::Ending => {
-                // A peer would only send more. It learns of the end when the leader drops its message.
+                // Do not resume a peer under backpressure: it would only send more changes. It learns of the stop when
+                // the leader drops its message.
                 let backpressure = Wait::Layers(WriteClass::Remote);
                 let (wait, _) = self.queues.lengths().find(|(wait, _)| *wait != backpressure)?;
                 self.queues.pop(wait).map(Output::Resume)

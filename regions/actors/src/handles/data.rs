@@ -246,7 +246,7 @@ impl<'a> Data<'a> {
         enqueued?.await.unwrap_or(Err(SubmitError::Unknown))
     }
 
-    /// The place of the listener that learns of each write to a table with events.
+    /// Returns the slot for the listener that is notified of each write to a table with events.
     pub fn transition_slot(self) -> &'a Arc<TransitionSlot> {
         &self.0.transition_slot
     }

@@ -47,7 +47,8 @@ impl<'a> Feed<'a> {
         self.0.feed.reader.read_bytes()
     }
 
-    /// Finds the first change of a journal that is still whole. No segment's head tells its time.
+    /// Records the time of the feed's first change, if the journal still has its first segment. No segment header holds
+    /// that time, so this reads the change.
     pub(crate) async fn date(self) {
         if self.0.journal.first().segment > 1 {
             return;

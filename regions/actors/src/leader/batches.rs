@@ -194,7 +194,7 @@ impl SubmitSlice {
         }
         if !records.is_empty() {
             leader.metrics.repeated.inc_by(records.len() as u64);
-            // A record is likely to answer the next slice too, so few items are worth reading ahead.
+            // This batch is a retry, so the ledger probably answers its next slice too. Prefetch only one entry.
             batch.keep_first(1);
             let repeated = records.into_iter().map(|(place, record)| {
                 let entries = &mut batch.tables[place];

@@ -203,7 +203,8 @@ impl LeaderActor {
         ctx: &mut Context<Self>,
         decide: impl FnOnce(&mut Leader, &mut Vec<Decided>) -> T,
     ) -> T {
-        // The group may close between two of these changes, where no announcement can join it.
+        // Stage pending announcements first. The commit group may close between two of the following changes, and no
+        // announcement can be added at that point.
         if let Err(error) = self.announce(ctx) {
             self.fail(&error);
         }

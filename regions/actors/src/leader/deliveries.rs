@@ -150,7 +150,7 @@ impl RemainingDelivery {
                 let states = self.chunk_states(&leader.overlay)?;
                 work + states.iter().flatten().map(|state| state.removal_work()).sum()
             }
-            // Only a change of items can be prepared.
+            // A change without deltas cannot be prepared on another thread, so it counts as small work.
             [only] if only.sealed.change.deltas().is_empty() => work.min(leader.limits.turns.small),
             _ => work,
         })

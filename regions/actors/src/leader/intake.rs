@@ -24,7 +24,7 @@ use crate::leader::{ApplyDelivery, LeaderActor, RejectedChange, send_reply};
 use crate::peers::links::Links;
 use crate::status::metrics::RegionMetrics;
 
-/// The leader reads fewer rows sooner than another thread wakes.
+/// The fewest rows that are worth prefetching. Below this, the leader reads them faster than another thread wakes up.
 const PREFETCHED_ITEMS_MIN: usize = 16;
 /// The most rows that are prefetched for a run. The leader reads the others.
 const PREFETCHED_ITEMS_MAX: usize = 8_192;

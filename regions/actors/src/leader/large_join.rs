@@ -28,7 +28,7 @@ pub(crate) async fn join_beside(
     leader: &Addr<LeaderActor>,
     join: LargeJoin,
 ) -> Result<(), ImportError> {
-    // Simulated work takes no time, and writes must still come between.
+    // A join takes no time in the simulation. Sleep, so that other writes can still run during it.
     if let Some(time) = host::with_simulated(|host| host.commit_time()) {
         sleep(time).await;
     }

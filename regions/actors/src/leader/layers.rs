@@ -103,7 +103,7 @@ impl LeaderActor {
             self.materialize(next, ctx);
         }
         self.scheduler.handle_layer_stored();
-        // A layer for the waiting messages goes before the next slice.
+        // Poll the scheduler first: it may seal a layer for waiting messages, which has priority over a slice.
         self.poll_scheduler(ctx);
         self.continue_slices(ctx);
         self.published.send_modify(|published| *published += 1);

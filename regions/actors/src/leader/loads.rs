@@ -40,7 +40,8 @@ impl LeaderActor {
     ) {
         let mut load = self.overlay.begin_load(&mut message.items(), lookup);
         let mut limits = self.limits.held_items;
-        // The items may have grown since the first attempt. A final refusal would deny that it was applied.
+        // A retry of an applied request gets no size limit. Its items may have grown since the first attempt, and a
+        // refusal would wrongly tell the client that nothing was applied.
         // After an error the message reads the record again, and reports that.
         let may_be_repeated =
             message.requests().any(|request| match self.overlay.look_up(&request) {
@@ -92,7 +93,8 @@ impl LeaderActor {
         }
     }
 
-    /// The message holds up no other meanwhile, because the request that has the memory may need a load too.
+    /// Holds a message until the memory for its load is free. It blocks no other message meanwhile, because the request
+    /// that holds the memory may need a load too.
     fn wait_for_memory(
         &mut self,
         id: LoadId,

@@ -25,7 +25,7 @@ pub(crate) struct MaterializerActor {
     closed: Option<oneshot::Sender<()>>,
 }
 
-/// Writes a layer, or without one a slice of the state's own work.
+/// Writes a sealed layer to the state file. With `None`, it runs one slice of an index build or of the expiry sweep.
 #[derive(Debug, Message)]
 #[rtype(result = "Result<MaterializedLayer, StorageError>")]
 pub(crate) struct Materialize(pub(crate) Option<SealedLayer>);

@@ -39,7 +39,7 @@ pub(super) fn free_elsewhere(garbage: impl Send + 'static) {
 }
 
 impl LeaderActor {
-    /// Returns `prepared` if it holds for `states` at `clock_ms`. It then takes the rest of the turn.
+    /// Returns `prepared` if it is still valid for `states` at `clock_ms`. Staging it uses up the current turn.
     pub(super) fn if_current(
         &mut self,
         prepared: Option<Box<PreparedWrite>>,

@@ -50,7 +50,7 @@ pub trait Procedure: Send + 'static {
     /// Their keys are among [`Self::keys`]. Long ones are prepared outside the leader.
     fn drafted_writes(&self) -> &[(Key, Operation)];
 
-    /// Learns that its turn has come, and adds the rows that it has read ahead itself.
+    /// The leader calls this before it runs the procedure. The procedure adds the rows that it has prefetched itself.
     fn prepare(&mut self, prefetched: &mut Prefetched);
 
     /// Reads and writes its table.
@@ -72,7 +72,7 @@ impl From<Arc<View>> for ViewMark {
 pub enum ProcedureWrite {
     /// The change is staged.
     Done,
-    /// Nothing is written, because other writers would have had to wait.
+    /// Nothing is written, because the write would have delayed other writers.
     GaveWay,
 }
 
@@ -185,7 +185,7 @@ impl<P: Procedure> RunProcedure<P> {
             zip(self.procedure.drafted_writes(), &states).map(|((_, operation), state)| {
                 leader.machine.operation_work(&self.scope.table.id, operation, state.as_deref())
             });
-        // Only drafted writes can be prepared.
+        // Only drafted writes can be prepared on another thread, so all other work counts as one turn at most.
         let work = self.procedure.work().min(leader.limits.turns.turn).max(drafted.sum());
         match leader.pace(&mut ticket, self, work) {
             Paced::Decide(run) => run.execute(leader, ctx),
@@ -276,7 +276,8 @@ impl LeaderTable<'_> {
         Ok(found.inspect_err(|error| self.leader.fail(error))?)
     }
 
-    /// True if a procedure that has this item among its keys would now wait for room. One that has not should give way.
+    /// True if backpressure now delays writes to this large item. The scheduler checks only a procedure's declared
+    /// keys, so a procedure that has not declared this item should stop without writing it.
     pub fn delays_writes_to(&self, state: &ItemState) -> bool {
         self.leader.scheduler.delays_large_writes(&self.leader.pressure())
             && self.leader.overlay.needs_pin(state)

@@ -63,7 +63,7 @@ impl LeaderActor {
         let Some(request) = request else { return Ok(None) };
         let lookup = match self.overlay.look_up(&request) {
             Ok(lookup) => lookup,
-            // Nothing is staged yet, so the region outlasts a database that is away.
+            // Nothing is staged yet, so an unreachable database fails only this request, and the region keeps running.
             Err(error) => {
                 return Err(match error.database() {
                     Some(cause) => cause.clone().into(),

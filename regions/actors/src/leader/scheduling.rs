@@ -30,7 +30,7 @@ pub(super) enum Paced<M> {
     Held,
 }
 
-/// Stands in the scheduler for a peer that must not send more yet.
+/// A placeholder message that the scheduler holds while a peer is under backpressure. Its callback lets the peer go on.
 struct Backpressure<F>(F);
 
 impl<F: FnOnce() + 'static> Scheduled for Backpressure<F> {

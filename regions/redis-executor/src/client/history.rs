@@ -20,7 +20,7 @@ pub struct ConnectionHistory {
 
 #[derive(Clone, Debug, Default)]
 struct DatabaseHistory {
-    /// It counts earlier writes as reads, so a write in it is that of the running pipeline.
+    /// The session records earlier pipelines' writes as reads, so any write in it belongs to the running pipeline.
     session: Session,
     last_write: Option<LastWrite>,
 }

@@ -19,7 +19,7 @@ use crate::unit::{Invocation, Unit};
 pub struct WatchedKeys {
     /// The version of each key, by database.
     versions: [BTreeMap<Bytes, Bytes>; DATABASES],
-    /// True if a key could not be watched. A client that pipelines has not seen that.
+    /// True if a `WATCH` has failed. A pipelining client may send `EXEC` before it reads that error.
     is_incomplete: bool,
     /// True if a command has seen another version of a key.
     has_changed: bool,
@@ -53,7 +53,8 @@ impl WatchedKeys {
 
     /// Turns the first `units` into transactions on the watched keys that they see, as long as they see any.
     ///
-    /// A write goes alone, because the units after a failed comparison are run again. So does one that takes all keys.
+    /// A write runs alone, because the units after a failed comparison are run again. A unit that may read any key also
+    /// runs alone.
     fn guard(&self, database: usize, units: &[Unit]) -> Vec<Unit> {
         let mut guarded = Vec::new();
         for unit in units {

@@ -114,7 +114,7 @@ impl Client<'_> {
         while !pending.is_empty() {
             let parts = self.split(writes, &core::mem::take(&mut pending));
             if self.context.hop == Hop::Forwarded && parts.len() > 1 {
-                // The sender has split them by another catalog.
+                // The forwarding region saw one route for these entries, so its catalog differs from this region's.
                 return Err(misdirected(self.region.name()).relayed());
             }
             let outcomes = self.write_parts(&parts, options, deadline).await;

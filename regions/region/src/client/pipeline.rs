@@ -161,7 +161,7 @@ impl ClientCall<'_> {
         }
 
         self.reserve_change(message).await?;
-        // The permit comes first, because a write that is made can no longer be refused.
+        // Take the permit to wait before submitting, because a write cannot be refused once the leader has applied it.
         let will_wait = strategy.home().is_some() || self.write_concern(strategy) > 1;
         let _permit = if will_wait { Some(self.wait_permit()?) } else { None };
         let submitted = loop {
@@ -211,7 +211,8 @@ impl ClientCall<'_> {
         self.read_quorum(message.only_item().cloned(), regions, deadline).await
     }
 
-    /// Gives the followers a moment to confirm earlier writes.
+    /// Waits briefly for the followers to confirm earlier writes, after the leader has reported too many unconfirmed
+    /// ones.
     async fn wait_for_room(&self, deadline: Instant) -> Result<(), RequestError> {
         if Instant::now() >= deadline {
             let cause = SubmitError::TooManyUnconfirmed.to_string();

@@ -33,7 +33,7 @@ pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A function that fails once a credential has ended.
 type Check = Rc<dyn Fn() -> Result<(), Problem>>;
 
-/// The guard of one request. A clone has the credential that the original had by then.
+/// The guard of one request. A clone checks the credential only if it was made after [`Self::watch`].
 #[derive(Clone, Default)]
 pub(crate) struct Guard(OnceCell<Check>);
 
@@ -65,7 +65,7 @@ impl Guard {
         effect: RequestEffect,
         mut handler: Pin<&mut impl Future<Output = Result<HttpResponse, Problem>>>,
     ) -> Result<HttpResponse, Problem> {
-        // A request that never waits has been checked a moment ago.
+        // A handler that finishes at its first poll needs no second check: admission has just checked the credential.
         let reply = match poll_fn(|task| Poll::Ready(handler.as_mut().poll(task))).await {
             Poll::Ready(reply) => reply?,
             Poll::Pending if effect == RequestEffect::Reads => self.during(handler).await??,

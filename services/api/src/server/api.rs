@@ -248,7 +248,8 @@ impl Api {
         let token = token.map(|session| request.context.session = session.unwrap_or_default());
         let call @ RoutedCall { route, verb, .. } = match find_call(request) {
             Ok(call) => call,
-            // The preflight of an unlisted page ends here, and its refusal must name the setting.
+            // A CORS preflight from an origin that is not allowed matches no call. Check the origin first, so that the
+            // error names the setting.
             Err(problem) => return self.check_origin(request).and(Err(problem)),
         };
         self.admit(request, call).await?;
@@ -375,7 +376,8 @@ fn misplaced_parameter(query: Query<'_>, route: Route, verb: Verb) -> Option<&'s
         Route::Events => &["after"],
         _ => &["after", "kind"],
     };
-    // A client could take an ignored filter for a condition, or a list for its result.
+    // Refuse query parameters that this route would ignore. A client could mistake `filter` for a condition, or an
+    // unfiltered list for the result of its query.
     let of_queries: &[&str] = match route {
         Route::Items | Route::Index => &[],
         Route::Changes => &["count"],

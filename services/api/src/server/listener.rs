@@ -184,7 +184,7 @@ fn add_redis(
     builder.listen("redis", listener, move || fn_service(serve.clone()))
 }
 
-/// By default, rustls alone would fill a connection's share of memory for a slow reader.
+/// Limits the send buffer of rustls. With a slow reader, the default buffer would use all of a connection's memory.
 pub(super) fn limit_tls_buffer(stream: &mut TlsStream) {
     if let TlsStream::Server(stream) = stream {
         stream.get_mut().1.set_buffer_limit(Some(SMALL_BYTES));

@@ -1,9 +1,10 @@
-//! These messages ask the sequencer to add or remove a member, and carry its reply.
+//! Earlier releases ask the sequencer to add or remove a member with these messages. This release refuses them, because
+//! Raft orders membership changes.
 
 use serde::{Deserialize, Serialize};
 use tombolo_causality::{Dot, RegionId};
 
-/// A membership change requested of the sequencer.
+/// A membership change that an earlier release requests of the sequencer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MemberAction {
     /// Add a region.
@@ -25,7 +26,7 @@ pub enum MemberAction {
     },
 }
 
-/// The sequencer's reply to a member request.
+/// The reply to a member request. This release sends only [`Self::retry_later`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MemberReply {
     /// The request was carried out.

@@ -1,4 +1,5 @@
-//! These messages carry a table command to the sequencer, and its reply back.
+//! Earlier releases send these table commands to the sequencer. This release refuses them, because Raft orders the
+//! catalog.
 //!
 //! Options travel by name, so that a region of another release can report one as unknown.
 
@@ -12,7 +13,7 @@ use crate::rules::at_most;
 use crate::vector::{VectorV1, decode_vector, encode_vector};
 use crate::{DecodeError, EncodeError};
 
-/// A table command for the sequencer.
+/// A table command that an earlier release sends to the sequencer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TableRequest {
     /// The table's name.
@@ -46,7 +47,7 @@ pub enum TableAction {
     },
 }
 
-/// The sequencer's reply to a table request.
+/// The reply to a table request. This release sends only [`Self::retry_later`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TableReply {
     /// The request was carried out.

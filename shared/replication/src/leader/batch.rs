@@ -274,7 +274,8 @@ impl Leader {
                 _ => self.refused(batch, at, &OperationError::TooLarge { bytes_max }.into())?,
             };
             if let Some(prepared) = entry.prepared() {
-                // A change takes the highest epoch of its items, and a claim's must not pass to the others.
+                // A change takes the highest epoch of its items. End the sub-batch where the epoch differs, so that
+                // other items do not inherit the epoch of a global claim.
                 let own = Some(self.epoch_of(&prepared.item, &prepared.state));
                 if epoch.is_some() && epoch != own {
                     break;

@@ -63,7 +63,8 @@ pub(super) struct JoinedItem {
 
 impl Premises {
     fn hold(&self, leader: &Leader, states: &States) -> bool {
-        // An `Arc` equals itself at once. Only an item that was decoded again is compared.
+        // Comparing the states is cheap: identical `Arc`s are equal by pointer. Only an item that was decoded again is
+        // compared by value.
         Arc::ptr_eq(&self.catalog, leader.catalog()) && self.states == states
     }
 }
@@ -149,7 +150,7 @@ impl Preparer {
             .then_some(JoinedChange { premises, applied })
     }
 
-    /// Returns a leader that may use up dots.
+    /// Returns a throwaway copy of the leader, which can allocate dots without effect.
     fn trial(&self) -> Leader {
         self.0.preparer().0
     }
@@ -168,7 +169,8 @@ impl Preparer {
     ) -> Preparation {
         let deletes_expired = !deletions.is_empty();
         if deletes_expired {
-            // The entries rest on deletions whose dots are not final.
+            // The entries depend on deletions that have only provisional dots. So prepare only the deletions; the write
+            // is decided afterwards.
             let is_deleted =
                 |item: &ItemKey| deletions.iter().any(|deletion| deletion.items[0].item == *item);
             let expired = zip(items, states).filter(|(item, _)| is_deleted(item));

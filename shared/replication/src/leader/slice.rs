@@ -11,7 +11,7 @@ use tombolo_datatypes::{ItemState, Work};
 use super::{BatchEntries, ItemCommand, Leader, TurnLimits, WriteCommand};
 use crate::ItemKey;
 
-/// The entries that a slice may have beyond twice those of the one before.
+/// A slice may have twice as many entries as the previous one, plus this number.
 const REACH_GROWTH: usize = 16;
 
 /// The way in which a batch is decided.

@@ -83,7 +83,8 @@ impl Leader {
         work
     }
 
-    /// Tries a short patch with little room, because its text does not tell how much lies beneath a field.
+    /// True if a trial run of `patch` exceeds [`TRIAL_BYTES`]. A short patch can replace a field with much data beneath
+    /// it.
     fn replaces_much(&self, shape: &TableShape, patch: &Operation, state: &ItemState) -> bool {
         let limits = ItemLimits { room_bytes: TRIAL_BYTES, ..self.item_limits() };
         let terms = Terms { version: None, fields: Some(&shape.schema.fields), is_claim: false };

@@ -120,7 +120,8 @@ impl<M> Scheduler<M> {
             Needs::Rows => Start::After(Wait::Rows),
             _ if lacks_room(WriteClass::Small) => Start::After(Wait::Layers(WriteClass::Small)),
             Needs::Nothing => Start::Now,
-            // Its memory is taken already, and a wait would let other writes outdate it.
+            // A prepared change skips backpressure: it holds its memory already, and other writes could outdate it
+            // during a wait.
             Needs::LargeItems(items) if ticket.is_prepared => self.loads.load_if_needed(items),
             Needs::LargeItems(_) if lacks_room(WriteClass::Large) => {
                 Start::After(Wait::Layers(WriteClass::Large))

@@ -1,6 +1,6 @@
 //! The scheduler reads no storage. The leader hands it these facts with each call.
 
-/// Other pins may take this part of the cache beside an item that fills it alone.
+/// If one pinned item fills the cache alone, the other pinned items may still use the cache's size divided by this.
 const BESIDE_LARGEST_DIVISOR: usize = 8;
 
 /// The state of the leader and of its storage.

@@ -94,7 +94,7 @@ impl<M> Scheduler<M> {
         if self.is_small(work, pressure) {
             return Pace::AtOnce;
         }
-        // Messages that have lacked their items in their turns may all come back at once.
+        // Messages that had to load their items during their turns may all resume at once.
         let has_turn = if ticket.has_turn {
             !self.is_turn_spent()
         } else {
@@ -190,7 +190,7 @@ impl<M> Scheduler<M> {
         work.0 <= small.0 / HEADROOM_DIVISOR || work <= small && pressure.backlog < Backlog::High
     }
 
-    /// True from half the limit on, because the next message may be as long as those before.
+    /// True once the turn has spent half its work limit, because the next message may need as much as all earlier ones.
     fn is_turn_spent(&self) -> bool {
         self.turns.spent + self.turns.spent >= self.limits.turns.turn
     }

@@ -90,7 +90,7 @@ impl Cluster<'_> {
     pub(crate) async fn spread_before_removal(self, region: RegionId) -> Result<(), MemberError> {
         let members = self.members();
         let is_balanced = |strategy| matches!(strategy, Strategy::Quorum(it) if it.preset == Some(Preset::Balanced));
-        // A read of two members or fewer asks them all.
+        // If two members or fewer remain, a read asks them all, and so finds every write.
         let is_needed = members.members().len() > 3
             && members.members().iter().any(|member| member.region == region)
             && self.0.data().view().catalog().iter().any(|table| is_balanced(table.shape.strategy));

@@ -26,7 +26,7 @@ use crate::client::write::{empty_command, item_command};
 pub(in crate::client) struct PartMessage {
     pub(in crate::client) tables: Vec<TableEntries>,
     pub(in crate::client) slicing: Slicing,
-    /// The end of the waits for other regions. The time in the leader moves it.
+    /// The deadline of the waits for other regions. It is extended by the time spent in the leader.
     pub(in crate::client) deadline: Instant,
 }
 

@@ -43,7 +43,7 @@ impl ClientCall<'_> {
             }
             let Some(head) = read_head(&view, item).await? else { continue };
             if head.memory_bytes > SMALL_BYTES {
-                // The worker may have decoded a long row.
+                // Decoding a large row may have taken long, so let this worker's other tasks run.
                 yield_now().await;
             }
             if versions.iter().any(|version| version.descends(&head.context)) {

@@ -1,6 +1,6 @@
 //! A guarded answer is sent in pieces, and the credential is checked before each.
 //!
-//! The check follows the making of a piece, so no piece holds what was written after a revocation.
+//! Each piece is produced first and checked afterwards, so no piece that is sent holds data written after a revocation.
 
 use core::error::Error;
 use core::pin::Pin;
@@ -13,9 +13,10 @@ use actix_web::web::Bytes;
 use super::{Guard, Ticks};
 use crate::problem::Problem;
 
-/// A piece of an answer whose length is known. An answer that fits in one leaves with its head.
+/// The size of a piece, for an answer of known length. A shorter answer is sent with its headers, without another
+/// check.
 pub(super) const PIECE_BYTES: usize = 32 << 10;
-/// A stream has made its own pieces, of whole documents. Only a chunk beyond this size is split again.
+/// The size of a piece, for a stream. Its chunks hold whole documents, so only a larger chunk is split.
 pub(super) const STREAM_PIECE_BYTES: usize = 1 << 20;
 
 struct Farewell(Box<dyn Fn(Problem) -> Option<Bytes>>);
