@@ -248,6 +248,7 @@ impl RaftParticipant {
             stream: self.leader_stream().filter(|_| !self.awaits_members()),
             last_leader: self.last_leader,
             silent: self.participants().filter(is_silent).collect(),
+            unready: self.unready_members(),
             confirmed: self.reads.confirmed.clone(),
             next_to_apply: self.next_to_apply().filter(|_| self.facts.is_ready).cloned(),
         }

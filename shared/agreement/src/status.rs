@@ -41,6 +41,8 @@ pub struct Status {
     pub last_leader: Option<RegionId>,
     /// The members and witnesses that are unreachable but not declared lost.
     pub silent: Vec<RegionId>,
+    /// Before the first group, the reachable members that delay it: they are not ready, or have another catalog.
+    pub unready: Vec<RegionId>,
     /// The latest confirmed read.
     pub confirmed: Option<ConfirmedRead>,
     /// The agreed change that the region must apply next.

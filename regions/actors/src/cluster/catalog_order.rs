@@ -42,7 +42,7 @@ pub enum ConfirmationScope {
 /// The reason why a call is not agreed.
 #[derive(Clone, Debug)]
 pub(crate) enum OrderError {
-    /// Nothing was proposed, because there is no Raft group or no majority. These regions are silent.
+    /// Nothing was proposed, because there is no Raft group or no majority. These regions are silent or not ready.
     Unsettled(Vec<RegionId>),
     /// Nothing was proposed, because these members lack the earlier removal of the region to be added.
     RemovalPending(Vec<RegionId>),

@@ -24,8 +24,8 @@ use crate::recovery::identity_check::REDIAL_INTERVAL;
 
 /// Returns the state transfer that `own` needs before it serves, judging by the answers within `wait`.
 ///
-/// It needs one if a member has data or does not know it as a founder. Fails if a peer
-/// keeps reporting a duplicate process.
+/// It needs one if a member has data or does not know it as a founder. A member whose release is too old
+/// may have data, so the region waits for its upgrade. Fails if a peer keeps reporting a duplicate process.
 pub(crate) async fn initial_transfer(
     cluster: &str,
     own: ReplicaId,
@@ -36,10 +36,12 @@ pub(crate) async fn initial_transfer(
     let answers = join_all(peers.iter().map(|link| query_peer(link, &hello, wait))).await;
     let mut refusals = Vec::new();
     let mut vectors = Vec::new();
+    let mut too_old = None;
     for (link, answer) in peers.iter().zip(answers) {
         match answer {
             Some(Ok(welcome)) => vectors.push((link.peer, welcome.vector)),
             Some(Err(ConnectionError::Refused { code, .. })) => refusals.push((link.peer, code)),
+            Some(Err(ConnectionError::TooOld(_))) => too_old = Some(link.peer),
             _ => {}
         }
     }
@@ -48,7 +50,7 @@ pub(crate) async fn initial_transfer(
     }
     let vectors = vectors.iter().map(|(peer, vector)| (*peer, vector));
     let ahead = || furthest_ahead(vectors, &VersionVector::new());
-    let donor = initial_donor(&refusals).or_else(ahead);
+    let donor = initial_donor(&refusals).or_else(ahead).or(too_old);
     Ok(donor.map(PendingTransfer::new))
 }
 
@@ -68,7 +70,10 @@ async fn query_peer(
                 error.is_unreachable()
                     || matches!(error, ConnectionError::Refused { code: RefusalCode::Running, .. })
             });
-            if matches!(answer, Ok(_) | Err(ConnectionError::Refused { .. })) {
+            if matches!(
+                answer,
+                Ok(_) | Err(ConnectionError::Refused { .. } | ConnectionError::TooOld(_))
+            ) {
                 last_answer = Some(answer.map(|(_, _, welcome)| welcome));
             }
             if !may_change {

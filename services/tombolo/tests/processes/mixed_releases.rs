@@ -110,9 +110,21 @@ fn a_region_names_the_member_and_the_witness_that_are_too_old() {
     });
     eventually("the log has both refusals", || refuses(&a.log(), "b") && refuses(&a.log(), "c"));
 
-    // The member runs, so a promotion would split the cluster.
+    // Both run, so a promotion would split the cluster.
     let refused = a.call_admin("POST", "/v1/promotion").expect(503);
-    assert_eq!(refused["regions"], json!(["b"]));
+    assert_eq!(refused["regions"], json!(["b", "c"]));
+}
+
+#[test]
+fn an_empty_region_does_not_serve_beside_a_member_that_is_too_old() {
+    let mut cluster = LocalCluster::unstarted(Distance::None, &|settings| {
+        settings.cluster.witnesses = settings.cluster.regions.split_off(2);
+    });
+    listen_as(cluster.at("b"), OLDEST - 1);
+    let a = cluster.at_mut("a");
+    a.start();
+    let waiting = a.call("GET", "/v1/tables/notes/items/1", None);
+    assert_eq!((waiting.status, &waiting.body["code"]), (503, &json!("catching_up")));
 }
 
 #[test]

@@ -55,15 +55,28 @@ impl RaftParticipant {
         is_replaced || self.is_lost(region) || !self.participates(region)
     }
 
+    pub(super) fn unready_members(&self) -> Vec<RegionId> {
+        if self.highest_term() > 0 {
+            return Vec::new();
+        }
+        let is_awaited = |region: &RegionId| self.is_reachable(*region) && !self.is_lost(*region);
+        self.members().filter(is_awaited).filter(|region| !self.has_converged(*region)).collect()
+    }
+
     fn members_have_converged(&self) -> bool {
-        let facts = &self.facts;
-        let mut others = self.members().filter(|it| *it != self.own.region && !self.is_lost(*it));
-        self.is_up_to_date()
-            && others.all(|region| {
-                self.report_of(region).is_some_and(|it| {
-                    it.is_up_to_date && it.catalog == facts.catalog && it.digest == facts.digest
-                })
-            })
+        self.members().all(|region| self.is_lost(region) || self.has_converged(region))
+    }
+
+    /// True if `region` is ready, and has the catalog of this one.
+    fn has_converged(&self, region: RegionId) -> bool {
+        if region == self.own.region {
+            return self.is_up_to_date();
+        }
+        self.report_of(region).is_some_and(|report| {
+            report.is_up_to_date
+                && report.catalog == self.facts.catalog
+                && report.digest == self.facts.digest
+        })
     }
 
     fn first_snapshot(&self) -> RaftSnapshot {

@@ -48,6 +48,8 @@ struct AgreementConnections {
     witnesses: BTreeMap<RegionId, PeerEndpoint>,
     /// The protocol of each witness's last handshake.
     witness_protocols: BTreeMap<RegionId, u8>,
+    /// The peers that answered the last dial with a release that is too old.
+    too_old: BTreeSet<RegionId>,
     gate: Gate,
 }
 
@@ -123,6 +125,11 @@ impl Transport {
         }
     }
 
+    /// Returns true if `peer` runs, but with a release that is too old to connect.
+    pub(crate) fn is_too_old(&self, peer: RegionId) -> bool {
+        self.connections().too_old.contains(&peer)
+    }
+
     /// Returns true if no further region may connect.
     pub(crate) fn is_full(&self) -> bool {
         self.connected().len() >= REGIONS_MAX / 2
@@ -164,7 +171,12 @@ impl Transport {
         let pause = sleep(self.silence_max / 2);
         let (Ok(reason) | Err(reason)) = self.connect(peer, &endpoint).await;
         if let ConnectionError::TooOld(too_old) = &reason {
+            self.connections().too_old.insert(peer);
             self.record_witness(peer, too_old.protocol);
+            // The peer runs, but sends no packet that would cancel its loss. Only a stopped driver takes no input.
+            self.inputs.send(AgreementInput::WithdrawLoss(peer)).await.ok();
+        } else {
+            self.connections().too_old.remove(&peer);
         }
         tracing::debug!(%peer, %reason, "Raft connection closed");
         pause.await;

@@ -52,7 +52,10 @@ impl CatalogOrder {
     pub(crate) async fn await_group(&self) -> Result<(), OrderError> {
         let unfounded = || {
             let may_be_founded = !self.has_begun() && self.check_membership().is_ok();
-            may_be_founded.then(|| OrderError::Unsettled(self.agreement.status().silent.clone()))
+            may_be_founded.then(|| {
+                let status = self.agreement.status();
+                OrderError::Unsettled([&status.silent[..], &status.unready].concat())
+            })
         };
         self.until_none(unfounded, self.wait).await?;
         if self.has_begun() { Ok(()) } else { self.check_membership().map_err(OrderError::Refused) }
@@ -81,8 +84,10 @@ impl CatalogOrder {
         }
         let silent = self.agreement.status().silent.clone();
         // A region can run although it does not vote.
-        let runs =
-            |region: &RegionId| self.links.get(region).is_some_and(|link| link.is_peer_running());
+        let runs = |region: &RegionId| {
+            self.agreement.transport.is_too_old(*region)
+                || self.links.get(region).is_some_and(|link| link.is_peer_running())
+        };
         let alive: Vec<_> = silent.iter().copied().filter(runs).collect();
         if !alive.is_empty() {
             return Err(MemberError::StillConnected { regions: alive });
