@@ -270,6 +270,8 @@ impl LeaderActor {
 
     /// Runs `decide` with the home's clock, and holds that clock until the writes are visible. Meanwhile a `strong`
     /// read cannot see an item as expired that `decide` saw as live.
+    ///
+    /// A message that has waited comes here too, with or without a home, because its sender's time is outdated.
     fn decide_as_home(&mut self, decide: impl FnOnce(&mut Self, u64)) {
         let clock = Arc::clone(&self.home_clock);
         decide(self, clock.hold());

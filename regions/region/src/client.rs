@@ -264,7 +264,11 @@ impl<'a> Client<'a> {
             None => self.grants()?.check_some_table(Scope::Write)?,
         }
         let version_use = if table.is_some() { VersionUse::Replace } else { VersionUse::Compare };
-        match self.call(guarantees, None)?.prepare_write(table, version, version_use).await? {
+        match self
+            .call(guarantees, None)?
+            .await_session_for_write(table, version, version_use)
+            .await?
+        {
             Some(reply) => Err(reply.relayed()),
             None => Ok(()),
         }

@@ -1,8 +1,8 @@
 //! The scheduler decides when the leader runs a message, and what the message waits for until then.
 //!
 //! One thread decides all writes. A push to a queue of a million jobs that is only on disk needs a load of seconds, and
-//! thirty batches take a second of work. A small write must wait for neither. So a message waits only for what it needs
-//! itself, and later messages pass it. A connection and the intake keep their order, because each awaits its reply.
+//! thirty batches take a second of work. A small write to another item must wait for neither. So later messages pass one
+//! that waits. A connection and the intake keep their order, because each awaits its reply.
 //!
 //! The leader asks two questions about each message. Nearly always, both answers are "now".
 //!
@@ -13,8 +13,18 @@
 //!      └──── poll ◀─────── hold, with a Wait ◀───────────┘
 //! ```
 //!
+//! *Room* is space in the cache of large items, and in the overlay's layers, which hold writes until the state file has
+//! them. *Work* is the estimated processor time of a write, and sorts writes into three kinds:
+//!
+//! - A *small* write, of up to about 0.4 ms, is decided at once.
+//! - A *medium* write fits a *turn* of about 4 ms. Small writes run between turns.
+//! - A *long* write is *prepared* on another thread, one at a time. It needs one turn to begin that, and one to end it.
+//!
+//! A medium or long write takes its turn at once if no other waits for one, and the present turn is not spent.
+//!
 //! [`Wait`] lists all that a message can wait for, and [`Scheduler::poll`] gives the order in which the waiting messages
-//! go on. A message that has waited is asked both questions again, so it may wait several times.
+//! go on. A message that has waited is asked both questions again, so it may wait several times. [`Refusal`] lists the
+//! ways in which a client's wait ends with an error.
 
 mod loads;
 mod pressure;
@@ -56,16 +66,18 @@ pub enum Wait {
     Memory(LoadId),
     /// The cache of large items has no room for its items. Other loads must end, or a layer must be stored.
     Cache,
-    /// The overlay's layers have no room for a write of this class. The state file must take a layer first.
+    /// The layers have no room, and the state file must take one first. Writes to large items must wait first, then a
+    /// peer's changes, and other writes last.
     Layers(WriteClass),
     /// A blocking thread has prepared its change, and it needs a turn to stage that.
     Staging,
     /// Another message's change of the same item is being prepared. A write would outdate that preparation.
     Preparation,
-    /// Its work exceeds a turn, and it needs a turn to begin its preparation. Less work goes first.
+    /// It is long, and needs a turn in which no other change is being prepared. Less work goes first, until it has had its
+    /// share.
     LongTurn,
-    /// Its work is more than small, and it needs a turn to do that. Less work goes first.
-    ShortTurn,
+    /// It is medium, and needs a turn. Less work goes first, until it has had its share.
+    MediumTurn,
 }
 
 /// A message that waits, or has waited.
@@ -101,12 +113,15 @@ pub enum Output<M> {
     SetTimer,
 }
 
-/// The reason why a client's message may not wait.
+/// The reason why a client's message may not wait. The client gets a 503, and may retry.
+///
+/// A wait for a load or for a turn has no deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
     /// [`Limits::waiting_max`] messages wait already.
     TooManyWaiting,
-    /// It has waited for room, and storage has made no progress for too long.
+    /// It waits for room, and no layer was stored and no load has ended for 30 seconds. That time is shared, so a
+    /// message that comes later waits less.
     Stalled,
     /// It has waited for room, and the leader [refuses writes](LeaderStatus::RefusingWrites) now.
     NotWritable,
@@ -193,12 +208,18 @@ impl<M> Scheduler<M> {
     /// Waiting messages go on in this order. The end of a load comes before all of them: [`Self::end_load`] returns
     /// the load's own message, and then those that have shared it.
     ///
-    /// 1. If the leader refuses writes, the clients that wait for room get that answer. If it ends, all messages do.
+    /// 1. If the leader refuses writes, as on a full disk, the clients that wait for room get that answer. If the leader
+    ///    is stopping, all messages get theirs.
     /// 2. Messages that wait for the cache go one by one, until one has to go on waiting.
-    /// 3. Messages that wait for the layers go in their order of arrival, as far as their classes have room.
-    /// 4. A turn begins behind the mailbox, and so after all small writes that have arrived. In a turn, the prepared
-    ///    message goes first, then those that have waited for its preparation, then the long ones, and then the short
-    ///    ones. While a change is being prepared, only short ones go.
+    /// 3. Messages that wait for the layers go in their order of arrival, as far as there is room for each.
+    /// 4. The next turn begins behind the mailbox, and so after all small writes that have arrived. Until its work is spent:
+    ///    1. the prepared write is staged;
+    ///    2. the writes to its items go on;
+    ///    3. the next long write begins its preparation, unless one is running;
+    ///    4. medium writes are decided.
+    ///
+    /// Turns pause while the state file lags, so that small writes keep the room. After 30 seconds without a stored
+    /// layer they go on, until the layers are full. Their writes then wait for room, as small ones do.
     pub fn poll(&mut self, pressure: &Pressure) -> Option<Output<M>> {
         if let Some(output) = self.outputs.pop_front() {
             return Some(output);
@@ -255,7 +276,7 @@ impl<M> Scheduler<M> {
             Wait::OwnLoad(_) | Wait::Memory(_) | Wait::Cache => true,
             Wait::SharedLoad(id) => !self.loads.reads_rows(*id),
             Wait::Layers(class) => *class != WriteClass::Remote,
-            Wait::Rows | Wait::Staging | Wait::Preparation | Wait::LongTurn | Wait::ShortTurn => {
+            Wait::Rows | Wait::Staging | Wait::Preparation | Wait::LongTurn | Wait::MediumTurn => {
                 false
             }
         });

@@ -77,7 +77,7 @@ impl Submit {
     fn admit(self, ticket: Ticket, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
         let dequeued = instant();
         let command = &self.command;
-        let mut states = match leader.admit(command, &self.prefetched) {
+        let mut states = match leader.admitted_states(command, &self.prefetched) {
             Ok(states) => states,
             Err(error) => return leader.decline(error, self.reply),
         };
@@ -236,7 +236,7 @@ impl LeaderActor {
 
     /// Returns the states of the command's items, if this region may decide it now. It first commits the writes up
     /// to the command's commit point.
-    pub(super) fn admit(
+    pub(super) fn admitted_states(
         &mut self,
         command: &WriteCommand,
         prefetched: &Prefetched,

@@ -19,7 +19,7 @@ use crate::status::metrics::RegionMetrics;
 
 #[derive(Debug)]
 pub(crate) struct LeaderJournal {
-    log: Box<dyn JournalStore>,
+    store: Box<dyn JournalStore>,
     writer: LogWriter,
     metrics: Arc<RegionMetrics>,
     disk_space: Arc<DiskSpace>,
@@ -33,13 +33,13 @@ pub(crate) struct LeaderJournal {
 
 impl LeaderJournal {
     pub(crate) fn new(
-        log: Box<dyn JournalStore>,
+        store: Box<dyn JournalStore>,
         disk_space: Arc<DiskSpace>,
         health: Arc<RegionHealth>,
         metrics: Arc<RegionMetrics>,
     ) -> Self {
         Self {
-            log,
+            store,
             writer: LogWriter::default(),
             metrics,
             disk_space,
@@ -69,21 +69,21 @@ impl LeaderJournal {
 
     fn write(&mut self, group: &CommitGroup) -> Result<JournalPosition, StorageError> {
         let began = instant();
-        let stored_bytes = self.writer.append(&mut *self.log, group)?;
-        self.log.sync()?;
+        let stored_bytes = self.writer.append(&mut *self.store, group)?;
+        self.store.sync()?;
         self.last_sync = instant() - began;
         self.metrics.sync.observe(self.last_sync.as_secs_f64());
         self.metrics.journal_bytes.inc_by(stored_bytes as u64);
-        Ok(self.log.end())
+        Ok(self.store.end())
     }
 
     pub(crate) fn release_before(&mut self, segment: u64) {
-        self.log.release_before(segment);
+        self.store.release_before(segment);
     }
 
     /// Returns the recycler to run on another thread, if it has work and is not running.
     pub(crate) fn begin_recycling(&mut self) -> Option<Recycler> {
-        let recycler = self.log.recycler();
+        let recycler = self.store.recycler();
         let begins = !self.is_recycling && recycler.has_work();
         self.is_recycling |= begins;
         begins.then_some(recycler)

@@ -211,7 +211,7 @@ impl<P: Procedure> RunProcedure<P> {
         let checked = procedure.keys().iter().filter(|_| scope.commit_point.is_some());
         let checks =
             scope.command(checked.map(|key| (key.clone(), Operation::Check)).collect(), *clock_ms);
-        let states = leader.admit(&checks, prefetched)?;
+        let states = leader.admitted_states(&checks, prefetched)?;
         leader.check_unconfirmed(&checks, &states)?;
         let drafted = procedure.drafted_writes().iter().map(|(key, _)| {
             leader
@@ -330,7 +330,7 @@ impl LeaderTable<'_> {
         }
         writes.iter().try_for_each(|(key, _)| self.authorize(Scope::Write, key))?;
         let command = self.scope.command(writes, self.clock_ms);
-        let states = self.leader.admit(&command, &self.prefetched)?;
+        let states = self.leader.admitted_states(&command, &self.prefetched)?;
         self.leader.check_unconfirmed(&command, &states).or(Err(SubmitError::Overloaded))?;
         if let Some(work_max) = work_max {
             let work = self.work + self.leader.machine.work(&command, &states);

@@ -39,7 +39,7 @@ impl Scheduled for Prune {
         let check = |pruning: &Pruning| ItemCommand::new(pruning.item().clone(), Operation::Check);
         let items = prunings.iter().map(check).collect();
         let command = WriteCommand { items, commit_point, clock_ms, ..WriteCommand::default() };
-        let pruned = leader.admit(&command, &prefetched).and_then(|states| {
+        let pruned = leader.admitted_states(&command, &prefetched).and_then(|states| {
             leader.check_unconfirmed(&command, &states)?;
             Ok(leader.machine.prune(wall_ms(), &command, prunings, &states)?)
         });

@@ -125,7 +125,7 @@ async fn an_announcement_waits_until_all_earlier_dots_are_staged() {
     let own_seq = || lone.region.data().view().vector().get(&lone.region.replica());
     let before = own_seq();
     let has_failed = lone.in_leader(move |leader, ctx| {
-        let mut states = leader.admit(&command, &Prefetched::default()).unwrap();
+        let mut states = leader.admitted_states(&command, &Prefetched::default()).unwrap();
         let mut deletions = Vec::new();
         leader.machine.delete_expired(wall_ms(), &command, &mut states, &mut deletions).unwrap();
         repair(leader, &command.items[0].item);

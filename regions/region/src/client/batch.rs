@@ -209,7 +209,7 @@ impl Client<'_> {
             PartRoute::ByKey(key_writer) if key_writer.routes_each_entry() => Some(key_writer),
             _ => {
                 let mut call = self.call(options.guarantees, Some(&typed))?;
-                if let Some(reply) = call.prepare_writes(writes).await? {
+                if let Some(reply) = call.await_session_for_writes(writes).await? {
                     return self.receive_results(reply, writes.len());
                 }
                 self.needed_writer(writes)

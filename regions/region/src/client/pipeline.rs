@@ -100,7 +100,7 @@ impl<'a> WriteRoute<'a> {
 impl ClientCall<'_> {
     /// Takes `message` through the pipeline. Its tables share `strategy`.
     ///
-    /// Unless they have a home, the caller has [waited for the session](Self::prepare_write), which may define them.
+    /// Unless they have a home, the caller has [waited for the session](Self::await_session_for_write), which may define them.
     pub(super) async fn send<M: WriteMessage>(
         &mut self,
         strategy: Strategy,

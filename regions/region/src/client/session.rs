@@ -62,8 +62,8 @@ impl<'a> Freshness<'a> {
 }
 
 impl ClientCall<'_> {
-    /// Does [`Self::prepare_write`] for all `writes`.
-    pub(super) async fn prepare_writes(
+    /// Does [`Self::await_session_for_write`] for all `writes`.
+    pub(super) async fn await_session_for_writes(
         &mut self,
         writes: &[ItemWrite],
     ) -> Result<Option<PeerReply>, RequestError> {
@@ -81,13 +81,13 @@ impl ClientCall<'_> {
             Operation::Settle(_) => VersionUse::Compare,
             _ => VersionUse::Replace,
         };
-        self.prepare_write(Some(&write.table), version.as_ref(), version_use).await
+        self.await_session_for_write(Some(&write.table), version.as_ref(), version_use).await
     }
 
     /// Waits for the session's changes and for `version`.
     ///
     /// Returns the reply of another region if this one is behind. A table with a home waits there instead.
-    pub(super) async fn prepare_write(
+    pub(super) async fn await_session_for_write(
         &mut self,
         table: Option<&str>,
         version: Option<&VersionVector>,

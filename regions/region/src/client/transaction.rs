@@ -57,7 +57,7 @@ impl ClientCall<'_> {
     ) -> Result<Served<Written>, RequestError> {
         let mut deadline = None;
         let results = loop {
-            if let Some(reply) = self.prepare_writes(checks).await? {
+            if let Some(reply) = self.await_session_for_writes(checks).await? {
                 return Ok(Served::Elsewhere(reply));
             }
             let deadline =

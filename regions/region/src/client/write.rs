@@ -87,7 +87,7 @@ impl<'a> ClientCall<'a> {
         }
         let mut steps = TypeSteps::default();
         let mut written = loop {
-            if let Some(reply) = self.prepare_writes(writes).await? {
+            if let Some(reply) = self.await_session_for_writes(writes).await? {
                 return Ok(Served::Elsewhere(reply));
             }
             if count > 1 && options.identity.is_some() {

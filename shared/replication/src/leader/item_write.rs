@@ -34,7 +34,7 @@ pub(super) struct Prepared {
 
 impl Leader {
     /// Checks the condition and computes the delta. It changes nothing.
-    pub(super) fn prepare(
+    pub(super) fn build_delta(
         &self,
         ItemCommand { item, operation, condition, ttl }: ItemCommand,
         state: Option<&ItemState>,

@@ -135,7 +135,7 @@ impl Leader {
             Operation::Increment(by) => by,
             _ => 0,
         };
-        let prepared = self.prepare(item, state, command, room)?;
+        let prepared = self.build_delta(item, state, command, room)?;
         Ok(PreparedEntry::Write(prepared, increment))
     }
 

@@ -69,7 +69,7 @@ impl Ticket {
 
     pub(super) fn begin_wait(&mut self, wait: Wait, arrival: u64) {
         self.arrival.get_or_insert(arrival);
-        if !matches!(wait, Wait::LongTurn | Wait::ShortTurn) {
+        if !matches!(wait, Wait::LongTurn | Wait::MediumTurn) {
             self.work = Work::NONE;
         }
         match wait {
@@ -81,7 +81,7 @@ impl Ticket {
             | Wait::Layers(_) => {
                 self.has_waited_for_storage = true;
             }
-            Wait::Staging | Wait::Preparation | Wait::LongTurn | Wait::ShortTurn => {
+            Wait::Staging | Wait::Preparation | Wait::LongTurn | Wait::MediumTurn => {
                 self.is_prepared = wait == Wait::Staging;
                 self.has_turn = true;
                 self.has_waited_for_storage = false;

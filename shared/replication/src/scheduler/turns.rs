@@ -3,9 +3,9 @@
 //! So each message is paced by its estimated [`Work`]:
 //!
 //! ```text
-//! small ───────────────────────────────────────────────────────────────▶ decided at once
-//! short ─▶ queue ───────────────────────────────────────────────▶ turn ─▶ decided
-//! long ──▶ queue ─▶ prepared on a blocking thread, one at a time ─▶ turn ─▶ given its dot
+//! small ────────────────────────────────────────────────────────────────▶ decided at once
+//! medium ─▶ queue ───────────────────────────────────────────────▶ turn ─▶ decided
+//! long ───▶ queue ─▶ prepared on a blocking thread, one at a time ─▶ turn ─▶ given its dot
 //! ```
 //!
 //! A *turn* is a bounded amount of such work. It goes through the mailbox, so all small writes that wait are committed
@@ -115,7 +115,7 @@ impl<M> Scheduler<M> {
             return Pace::Prepare;
         }
         ticket.work = work;
-        Pace::After(if is_long { Wait::LongTurn } else { Wait::ShortTurn })
+        Pace::After(if is_long { Wait::LongTurn } else { Wait::MediumTurn })
     }
 
     /// Learns that a message stages its prepared change, which takes the rest of the turn.
@@ -173,14 +173,14 @@ impl<M> Scheduler<M> {
         }
         self.turns.phase = Phase::Ended;
         let shares_commit =
-            self.queues.contains(Wait::ShortTurn) && self.has_room_for_turn(pressure);
+            self.queues.contains(Wait::MediumTurn) && self.has_room_for_turn(pressure);
         Output::EndTurn { shares_commit }
     }
 
     fn next_in_turn(&self) -> Option<Wait> {
         let order: &[Wait] = match self.turns.preparing {
-            Some(_) => &[Wait::Staging, Wait::ShortTurn],
-            None => &[Wait::Preparation, Wait::LongTurn, Wait::ShortTurn],
+            Some(_) => &[Wait::Staging, Wait::MediumTurn],
+            None => &[Wait::Preparation, Wait::LongTurn, Wait::MediumTurn],
         };
         order.iter().copied().find(|wait| self.queues.contains(*wait))
     }

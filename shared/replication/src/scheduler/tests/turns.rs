@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn short(name: &'static str, work: usize) -> Write {
+fn medium(name: &'static str, work: usize) -> Write {
     Write { work, ..write(name, name) }
 }
 
@@ -25,8 +25,8 @@ fn end_preparation(driver: &mut Driver) -> String {
 fn a_small_write_passes_those_that_wait_for_a_turn_and_turns_share_a_commit() {
     let mut driver = Driver::new(&[]);
     assert_eq!(
-        driver.send(&[short("a", 60), short("b", 60), short("c", 60), write("d", "k")]),
-        "a InTurn; PostTurn; b waits ShortTurn; SetTimer; c waits ShortTurn; d AtOnce"
+        driver.send(&[medium("a", 60), medium("b", 60), medium("c", 60), write("d", "k")]),
+        "a InTurn; PostTurn; b waits MediumTurn; SetTimer; c waits MediumTurn; d AtOnce"
     );
     assert_eq!(turn(&mut driver), "b InTurn; EndTurn+; PostTurn");
     assert_eq!(turn(&mut driver), "c InTurn; EndTurn; PostTurn");
@@ -36,10 +36,10 @@ fn a_small_write_passes_those_that_wait_for_a_turn_and_turns_share_a_commit() {
 #[test]
 fn less_work_goes_first_until_it_has_had_its_share() {
     let mut driver = Driver::new(&[]);
-    driver.send(&[short("first", 50), short("L", 100)]);
+    driver.send(&[medium("first", 50), medium("L", 100)]);
     let mut order = String::new();
     for _ in 0..4 {
-        driver.send(&[short("s", 50)]);
+        driver.send(&[medium("s", 50)]);
         order.extend(turn(&mut driver).chars().next());
     }
     assert_eq!(order, "ssLs");
@@ -58,9 +58,9 @@ fn the_writers_of_a_prepared_item_wait_and_go_before_the_next_preparation() {
 }
 
 #[test]
-fn short_messages_take_turns_during_a_preparation() {
+fn medium_messages_take_turns_during_a_preparation() {
     let mut driver = Driver::new(&[]);
-    driver.send(&[long("a", "1"), long("b", "2"), short("c", 60), short("d", 60)]);
+    driver.send(&[long("a", "1"), long("b", "2"), medium("c", 60), medium("d", 60)]);
     assert_eq!(turn(&mut driver), "d InTurn; EndTurn; PostTurn");
     assert_eq!(turn(&mut driver), "EndTurn");
 }
@@ -86,14 +86,14 @@ fn horizons_wait_from_the_second_preparation_on_and_the_leader_does_the_fifth_it
 fn turns_wait_for_the_state_file_for_thirty_seconds_at_most() {
     let mut driver = Driver::new(&[]);
     driver.pressure.backlog = Backlog::Low;
-    assert_eq!(driver.send(&[short("a", 60)]), "a waits ShortTurn; SetTimer");
+    assert_eq!(driver.send(&[medium("a", 60)]), "a waits MediumTurn; SetTimer");
     driver.timer(0);
     assert_eq!(driver.timer(29_999), "SetTimer");
     assert_eq!(driver.timer(30_000), "PostTurn; SetTimer");
     assert_eq!(turn(&mut driver), "a InTurn; EndTurn; PostTurn");
     turn(&mut driver);
     driver.store_layer(Backlog::Low);
-    assert_eq!(driver.send(&[short("b", 60)]), "b waits ShortTurn");
+    assert_eq!(driver.send(&[medium("b", 60)]), "b waits MediumTurn");
     assert_eq!(driver.store_layer(Backlog::None), "PostTurn");
 }
 
@@ -102,7 +102,7 @@ fn nearly_full_layers_take_only_the_smallest_writes_at_once() {
     let mut driver = Driver::new(&[]);
     driver.pressure.backlog = Backlog::High;
     assert_eq!(
-        driver.send(&[short("a", 2), short("b", 3)]),
-        "a AtOnce; b waits ShortTurn; SetTimer"
+        driver.send(&[medium("a", 2), medium("b", 3)]),
+        "a AtOnce; b waits MediumTurn; SetTimer"
     );
 }
