@@ -2,7 +2,7 @@
 //!
 //! It decides and stages client commands and remote changes as they arrive. When the mailbox is empty or the
 //! group is full, it makes them durable together: group commit without a timer. During the sync the mailbox
-//! fills, so a stalled disk leads to 503 answers. The [scheduler](tombolo_replication::scheduler) holds the messages
+//! fills, so a stalled disk leads to 503 answers. The [`scheduler`] holds the messages
 //! that cannot run at once.
 
 mod announcements;
