@@ -6,11 +6,11 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use tombolo_causality::{Session, VersionVector};
+use tombolo_causality::{Session, TaggedVector, VersionVector};
 use tombolo_protocol::{
     ConflictCursor, SessionKey, TOKEN_BYTES_MAX, decode_conflict_cursor, decode_cursor,
-    decode_principal, decode_session, decode_version, encode_conflict_cursor, encode_cursor,
-    encode_principal, encode_session, encode_version,
+    decode_principal, decode_session, decode_tagged, encode_conflict_cursor, encode_cursor,
+    encode_principal, encode_session, encode_tagged,
 };
 use tombolo_replication::access::{Secret, TokenId};
 
@@ -51,8 +51,11 @@ fn session(key: &SessionKey, text: &[u8]) {
 }
 
 fn texts(text: &str) {
-    match decode_version(text) {
-        Ok(version) => check_round_trip(&version, encode_version, |text| decode_version(text)),
+    match decode_tagged(text) {
+        Ok(version) => {
+            let write = |version: &TaggedVector| encode_tagged(&version.vector, &version.tags);
+            check_round_trip(&version, write, |text| decode_tagged(text));
+        }
         Err(error) => check_error(&error),
     }
     match decode_cursor(text) {

@@ -30,6 +30,7 @@ mod requests;
 pub(crate) mod retention;
 mod scheduled;
 mod scheduling;
+mod start_record;
 #[cfg(test)]
 mod tests;
 mod transfer;
@@ -402,5 +403,6 @@ impl Actor for LeaderActor {
     fn started(&mut self, ctx: &mut Self::Context) {
         ctx.set_mailbox_capacity(self.limits.mailbox_commands);
         self.prepare_segment(ctx);
+        self.record_start(ctx);
     }
 }

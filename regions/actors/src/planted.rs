@@ -158,9 +158,9 @@ pub fn alter_conditions(mut command: WriteCommand, view: &View) -> WriteCommand 
     for ItemCommand { item, condition, .. } in &mut command.items {
         let horizon = view.catalog().horizon_in(&item.table);
         if let (Some(Condition::Versions(versions)), Ok(Some(state))) = (condition, view.get(item))
-            && versions.iter().any(|version| state.has_version(version, horizon))
+            && versions.iter().any(|version| state.has_version(&version.vector, horizon))
         {
-            *versions = vec![state.context().clone()];
+            *versions = vec![state.context().clone().into()];
         }
     }
     command

@@ -32,6 +32,7 @@ mod response;
 mod restricted;
 mod scan;
 mod session;
+mod tokens;
 mod transaction;
 mod view;
 mod whole;
@@ -46,7 +47,7 @@ use std::sync::Arc;
 use tombolo_actors::host::reads::read_item;
 use tombolo_actors::metrics::WriteTimes;
 use tombolo_actors::{ForwardRequest, RequestError, SubmitError};
-use tombolo_causality::{RegionId, ReplicaId, Session, VersionVector};
+use tombolo_causality::{RegionId, ReplicaId, Session, TaggedVector, VersionVector};
 use tombolo_protocol::{ItemRequest, ItemResponse};
 use tombolo_replication::access::{Principal, Scope};
 use tombolo_replication::leader::{Condition, WriteRefusal};
@@ -54,7 +55,7 @@ use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{
     ENTRIES_MAX, Found, Guarantees, Item, ItemWrite, WriteOptions, Written,
 };
-use tombolo_replication::{ItemKey, Key, Quorum, TableDefinition, TableName};
+use tombolo_replication::{ItemKey, Key, Quorum, StartRecords, TableDefinition, TableName};
 use tombolo_storage::View;
 
 pub use self::access::GrantedKey;
@@ -91,6 +92,8 @@ pub struct ClientContext {
     pub served_by: Option<RegionId>,
     /// The times of a write's steps, if this region made it.
     pub times: Option<WriteTimes>,
+    /// The start records that go with a forwarded response.
+    peer_starts: StartRecords,
     /// The time of the last call's view, if a home has answered it.
     view_expiry_ms: Option<u64>,
     memory: ClientMemory,
@@ -108,6 +111,7 @@ impl ClientContext {
             weak_quorum: None,
             served_by: None,
             times: None,
+            peer_starts: StartRecords::default(),
             view_expiry_ms: None,
             memory: ClientMemory::default(),
         }
@@ -189,6 +193,12 @@ impl<'a> Client<'a> {
                 });
             }
         };
+        let versions: Option<Vec<&TaggedVector>> = match condition {
+            Some(Condition::Versions(all)) => {
+                Some(all.iter().filter(|it| !call.is_lost(it)).collect())
+            }
+            _ => None,
+        };
         self.check_caught_up()?;
         let table = find_table(&view, table)?;
         let id = ItemKey { table: table.id, key: key.clone() };
@@ -205,7 +215,7 @@ impl<'a> Client<'a> {
         let bytes = rendering_bytes(&state);
         let build = move || (Item::at(id, &state, resolver, now_ms), state);
         let (mut item, state) = render(bytes, || self.meter(), build).await?;
-        if let Some(Condition::Versions(versions)) = condition
+        if let Some(versions) = versions
             && item.value.is_some()
         {
             let horizon = view.catalog().horizon_in(&table.id);
@@ -213,7 +223,7 @@ impl<'a> Client<'a> {
                 state.has_version(version, horizon)
                     && !table.reign.may_name_void_write(version, &state)
             };
-            if !versions.iter().any(matches) {
+            if !versions.iter().any(|version| matches(&version.vector)) {
                 return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
             }
         }
@@ -295,6 +305,7 @@ impl<'a> Client<'a> {
             typed,
             http,
             protocol_min: None,
+            lost_seqs: BTreeMap::new(),
         })
     }
 

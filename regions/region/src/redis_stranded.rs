@@ -37,7 +37,7 @@ pub(crate) fn restrict(
         }
         let exists = !Draft::new(state.clone(), now_ms).is_empty();
         write.condition = Some(match state {
-            Some(state) if exists => Condition::Versions(vec![state.context().clone()]),
+            Some(state) if exists => Condition::version(state.context().clone()),
             _ => Condition::Absent,
         });
     }

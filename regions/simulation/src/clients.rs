@@ -217,7 +217,7 @@ impl SessionClient {
             0 => Some(Condition::Absent),
             1 => Some(Condition::Present),
             2 | 3 => self.seen.clone().and_then(|(of, item, version)| {
-                (of == table && item == key).then(|| Condition::Versions(vec![version]))
+                (of == table && item == key).then(|| Condition::version(version))
             }),
             _ => None,
         };

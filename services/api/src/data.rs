@@ -11,4 +11,5 @@ pub(crate) mod items;
 mod metered;
 pub(crate) mod scan;
 pub(crate) mod tables;
+pub(crate) mod versions;
 pub(crate) mod whole;

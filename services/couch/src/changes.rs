@@ -9,6 +9,7 @@ mod filter;
 mod live;
 mod page;
 mod rows;
+mod sequences;
 mod watcher;
 
 use std::collections::BTreeSet;
@@ -26,6 +27,7 @@ use self::descending::DescendingFeed;
 use self::live::LiveFeed;
 use self::page::ChangesPage;
 use self::rows::{FeedMode, FeedRows};
+use self::sequences::ClientSequences;
 use self::watcher::Watcher;
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
@@ -75,8 +77,7 @@ pub(crate) async fn answer(
     let all = DocumentSelection::of(&db, feeds.counts.last_size(&db));
     let (mut selection, selector) = filter::apply(all, &db, &query, request).await?;
     let mode = FeedMode::of(&query)?;
-    let codec = db.codec();
-    let rows = FeedRows::new(&query, mode, codec, selector)?;
+    let mut rows = FeedRows::new(&query, mode, ClientSequences::new(&db), selector)?;
     let limit = query.number("limit")?.unwrap_or(u64::MAX);
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     if query.flag("descending")? {
@@ -85,7 +86,7 @@ pub(crate) async fn answer(
     let since = match query.text("since").map(|text| text.trim_matches('"')) {
         None | Some("") => Sequence::default(),
         Some("now") => Sequence::at(now.clone()),
-        Some(text) => codec.decode(text)?,
+        Some(text) => rows.sequences.resume(text).await?,
     };
     let backlog = since.backlog(&now);
     if backlog > 0 && !since.is_first() && !selection.has_ids() {

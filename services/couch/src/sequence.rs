@@ -79,6 +79,18 @@ impl Sequence {
         Self { pass: Some(pass), ..Self::default() }
     }
 
+    /// Returns the changes that any of its vectors names.
+    pub(crate) fn named(&self) -> VersionVector {
+        let mut named = self.base.clone();
+        if let Some(pass) = &self.pass {
+            named.join(&pass.target);
+            if let Order::Update { seen } = &pass.order {
+                named.join(seen);
+            }
+        }
+        named
+    }
+
     /// Returns true if the client has received all changes of `vector`.
     pub(crate) fn covers(&self, vector: &VersionVector) -> bool {
         self.pass.is_none() && self.base.descends(vector)

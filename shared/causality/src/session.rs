@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{Dot, ReplicaId, VersionVector};
+use crate::{Dot, ReplicaId, StartTags, VersionVector};
 
 /// The changes that a client has written and read, in any region.
 ///
@@ -16,17 +16,19 @@ use crate::{Dot, ReplicaId, VersionVector};
 pub struct Session {
     written: VersionVector,
     read: VersionVector,
+    /// The starts of the changes that its token named. Changes of the running request have none yet.
+    tags: StartTags,
 }
 
 impl Session {
     /// Creates an empty session.
     pub const fn new() -> Self {
-        Self { written: VersionVector::new(), read: VersionVector::new() }
+        Self { written: VersionVector::new(), read: VersionVector::new(), tags: StartTags::new() }
     }
 
     /// Creates a session from its two vectors.
     pub fn from_parts(written: VersionVector, read: VersionVector) -> Self {
-        Self { written, read }
+        Self { written, read, tags: StartTags::new() }
     }
 
     /// Returns the changes written.
@@ -37,6 +39,23 @@ impl Session {
     /// Returns the changes read.
     pub fn read(&self) -> &VersionVector {
         &self.read
+    }
+
+    /// Returns the changes written or read.
+    pub fn seen(&self) -> VersionVector {
+        let mut seen = self.read.clone();
+        seen.join(&self.written);
+        seen
+    }
+
+    /// Returns the tags by which a region can tell that a change is lost.
+    pub fn tags(&self) -> &StartTags {
+        &self.tags
+    }
+
+    /// Replaces the tags.
+    pub fn set_tags(&mut self, tags: StartTags) {
+        self.tags = tags;
     }
 
     /// True if the session records no write or read.
@@ -62,6 +81,7 @@ impl Session {
     pub fn join(&mut self, other: &Self) {
         self.written.join(&other.written);
         self.read.join(&other.read);
+        self.tags.join(&other.tags);
     }
 
     /// Folds the writes into the reads. The session demands the same of every read in half the space.
@@ -86,6 +106,8 @@ impl Session {
         let lost = final_seqs.iter().filter(knows_more).count();
         self.written.truncate(final_seqs);
         self.read.truncate(final_seqs);
+        self.tags
+            .retain(|tag| final_seqs.get(&tag.dot.replica).is_none_or(|end| tag.dot.seq <= *end));
         lost
     }
 }

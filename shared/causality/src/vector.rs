@@ -115,6 +115,11 @@ impl VersionVector {
         self.0.iter().copied()
     }
 
+    /// Returns the last known change of each replica, sorted by replica.
+    pub fn dots(&self) -> impl ExactSizeIterator<Item = Dot> + '_ {
+        self.iter().map(|(replica, seq)| Dot::new(replica, seq))
+    }
+
     fn position(&self, replica: &ReplicaId) -> Result<usize, usize> {
         // Most vectors are this short, and a test for equality costs far less than one for order.
         if self.0.len() <= 8

@@ -4,7 +4,8 @@
 //! with a recorded protocol, 5 with a horizon that has times, 6 with functions.
 //!
 //! From protocol 5 on it uses version 7, which adds nothing. Release 0.3.0 ignores the recorded protocol but refuses
-//! that version, so it opens no state and no backup that may hold later formats. Version 8 adds the spaces.
+//! that version, so it opens no state and no backup that may hold later formats. Version 8 adds the spaces, and
+//! version 9 the start records.
 
 use tombolo_causality::ReplicaId;
 use tombolo_replication::{AgreedHorizon, Catalog, ExpiryTimes};
@@ -16,6 +17,7 @@ use crate::members::{MembersV1, MembersV2, decode_members_v2, encode_members_v2,
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::{ascending, at_most, require};
 use crate::space::{SpaceV1, decode_space, encode_space};
+use crate::start::{StartV1, decode_starts, encode_starts};
 use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
@@ -33,6 +35,8 @@ const WITH_FUNCTIONS: u8 = 6;
 const WITH_PROTOCOL_5: u8 = 7;
 /// The version that appends the spaces to version 7.
 const WITH_SPACES: u8 = 8;
+/// The version that appends the start records to version 8.
+const WITH_STARTS: u8 = 9;
 const WHAT: &str = "catalog";
 
 /// The replicas, and the tables that refer to them.
@@ -61,6 +65,7 @@ pub fn encode_catalog(catalog: &Catalog) -> Result<Vec<u8>, EncodeError> {
         spaces.push((replicas.dot(record.changed_by)?, encode_space(record)?));
     }
     let horizon = horizon.transpose()?;
+    let starts = encode_starts(catalog.starts(), &mut replicas)?;
     let tables = (replicas.into_replicas(), tables);
     if let Some(version) = written_version(catalog) {
         let ExpiryTimes { announced_ms, expired_ms } = catalog.expiry_times();
@@ -70,6 +75,9 @@ pub fn encode_catalog(catalog: &Catalog) -> Result<Vec<u8>, EncodeError> {
             WITH_PROTOCOL => append(WHAT, out, &v4),
             WITH_TIMES => append(WHAT, out, &(v4, announced_ms, expired_ms)),
             WITH_SPACES => append(WHAT, out, &(v4, announced_ms, expired_ms, functions, spaces)),
+            WITH_STARTS => {
+                append(WHAT, out, &(v4, announced_ms, expired_ms, functions, spaces, starts))
+            }
             _ => append(WHAT, out, &(v4, announced_ms, expired_ms, functions)),
         };
     }
@@ -87,6 +95,9 @@ fn written_version(catalog: &Catalog) -> Option<u8> {
 
 /// Returns the lowest version that holds `catalog`, if that is 4 or later.
 fn recent_version(catalog: &Catalog) -> Option<u8> {
+    if !catalog.starts().is_empty() {
+        return Some(WITH_STARTS);
+    }
     if !catalog.space_records().is_empty() {
         return Some(WITH_SPACES);
     }
@@ -111,7 +122,7 @@ fn encode_horizon(
 /// The inverse of [`encode_catalog`].
 pub fn decode_catalog(bytes: &[u8]) -> Result<Catalog, DecodeError> {
     let version = *bytes.first().ok_or(DecodeError::EndsEarly)?;
-    let known = if matches!(version, WITH_MEMBERS..=WITH_SPACES) { version } else { VERSION };
+    let known = if matches!(version, WITH_MEMBERS..=WITH_STARTS) { version } else { VERSION };
     let bytes = strip_version(WHAT, known, bytes)?;
     let ((replicas, tables), rest) = take::<TablesV1<'_>>(WHAT, bytes)?;
     let replicas = ReplicaLookup::new(&replicas)?;
@@ -134,12 +145,17 @@ pub fn decode_catalog(bytes: &[u8]) -> Result<Catalog, DecodeError> {
             times = ExpiryTimes { announced_ms, expired_ms };
             version_4
         }
-        WITH_FUNCTIONS..=WITH_SPACES => {
+        WITH_FUNCTIONS..=WITH_STARTS => {
             let ((version_4, announced_ms, expired_ms), rest) = take(WHAT, rest)?;
-            let (functions, spaces): (Vec<(WireDot, FunctionV1<'_>)>, _) = match version {
-                WITH_SPACES => decode_exact(WHAT, rest)?,
-                _ => (decode_exact(WHAT, rest)?, Vec::new()),
+            let (functions, rest) = take::<Vec<(WireDot, FunctionV1<'_>)>>(WHAT, rest)?;
+            let (spaces, starts): (_, Vec<StartV1>) = match version {
+                WITH_STARTS => decode_exact(WHAT, rest)?,
+                WITH_SPACES => (decode_exact(WHAT, rest)?, Vec::new()),
+                _ => decode_exact(WHAT, rest).map(|()| (Vec::new(), Vec::new()))?,
             };
+            for record in decode_starts(&starts, replicas)?.as_slice() {
+                catalog.record_start(*record);
+            }
             add_spaces(&mut catalog, spaces, replicas)?;
             times = ExpiryTimes { announced_ms, expired_ms };
             ascending("functions", functions.iter().map(|(_, (name, ..))| name))?;

@@ -113,7 +113,11 @@ fn check(change: &Change) -> Result<(), FormatViolation> {
         }
         Body::Upgrade(protocol) => require("protocol", *protocol >= Gate::FIRST_RECORDED),
         Body::Install(function) => require("function", function.installed_by == change.dot),
-        Body::Drop(_) | Body::DeleteFunction(_) | Body::Alter { .. } | Body::Members(_) => Ok(()),
+        Body::Drop(_)
+        | Body::DeleteFunction(_)
+        | Body::Alter { .. }
+        | Body::Members(_)
+        | Body::Start { .. } => Ok(()),
         Body::Spaces(records) => crate::space::check_changed(records, change.dot),
         Body::Announce(items) => at_most("items of a change", items.len(), ITEMS_MAX),
         Body::Stub(tables) => at_most("tables of a stub", tables.len(), ITEMS_MAX),

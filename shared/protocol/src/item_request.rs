@@ -10,7 +10,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use tombolo_causality::Session;
+use tombolo_causality::{Session, StartTags};
 use tombolo_replication::access::Principal;
 use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::leader::Condition;
@@ -29,11 +29,13 @@ use crate::limits::ITEMS_MAX;
 use crate::rules::{at_most, require};
 use crate::vector::{VectorV1, decode_vector, encode_vector};
 use crate::wire::raw;
-use crate::{DecodeError, EncodeError};
+use crate::{DecodeError, EncodeError, WireTags};
 
 const VERSION: u8 = 1;
 /// The version that begins with the life of the request's idempotency key.
 const WITH_LIFE: u8 = 2;
+/// The version that holds the tags of the session, and then a request of another version.
+const WITH_TAGS: u8 = 3;
 const WHAT: &str = "item request";
 const READS: &str = "reads of a request";
 
@@ -75,6 +77,18 @@ impl ItemRequest {
             | Self::Transact { options, .. }
             | Self::Batch { options, .. } => options.identity?.life_s,
             _ => None,
+        }
+    }
+
+    fn conditions_mut(&mut self) -> Vec<&mut Condition> {
+        match self {
+            Self::Get { condition, .. } => condition.iter_mut().collect(),
+            Self::Write { writes, .. }
+            | Self::Transact { writes, .. }
+            | Self::Batch { writes, .. } => {
+                writes.iter_mut().filter_map(|write| write.condition.as_mut()).collect()
+            }
+            Self::Scan { .. } | Self::ReadMany { .. } | Self::Commands { .. } => Vec::new(),
         }
     }
 
@@ -136,6 +150,19 @@ impl ForwardedRequest {
         if matches!(self.request, ItemRequest::Commands { .. }) { Self::COMMANDS } else { "" }
     }
 
+    /// Drops the tags that an older member could not read. A token with a start id proves that no member is older.
+    pub fn drop_tags_without_ids(&mut self) {
+        if !self.session.tags().has_id() {
+            self.session.set_tags(StartTags::new());
+        }
+        for condition in self.request.conditions_mut() {
+            if let Condition::Versions(versions) = condition {
+                let without_ids = versions.iter_mut().filter(|version| !version.tags.has_id());
+                without_ids.for_each(|version| version.tags = StartTags::new());
+            }
+        }
+    }
+
     /// Encodes the request.
     pub fn encode(&self) -> Result<Vec<u8>, EncodeError> {
         let (request, guarantees) = match &self.request {
@@ -167,14 +194,27 @@ impl ForwardedRequest {
         let principal = self.principal.as_deref().map(principal_to_wire).transpose()?;
         let session = encode_session(&self.session)?;
         let wire = (session, encode_guarantees(guarantees), request, principal);
+        let mut out = Vec::new();
+        if !self.session.tags().is_empty() {
+            let tags = WireTags::new(self.session.tags(), &self.session.seen());
+            out = append(WHAT, out, &(WITH_TAGS, tags))?;
+        }
         match self.request.key_life_s() {
-            None => append(WHAT, vec![VERSION], &wire),
-            Some(life_s) => append(WHAT, vec![WITH_LIFE], &(life_s, wire)),
+            None => append(WHAT, out, &(VERSION, wire)),
+            Some(life_s) => append(WHAT, out, &(WITH_LIFE, life_s, wire)),
         }
     }
 
     /// The inverse of [`Self::encode`].
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let [WITH_TAGS, rest @ ..] = bytes else { return Self::decode_untagged(bytes) };
+        let (tags, rest) = take::<WireTags>(WHAT, rest)?;
+        let mut decoded = Self::decode_untagged(rest)?;
+        decoded.session.set_tags(tags.decode(&decoded.session.seen())?);
+        Ok(decoded)
+    }
+
+    fn decode_untagged(bytes: &[u8]) -> Result<Self, DecodeError> {
         let [WITH_LIFE, rest @ ..] = bytes else {
             return Self::decode_fields(strip_version(WHAT, VERSION, bytes)?);
         };

@@ -10,19 +10,22 @@ use tombolo_replication::request::{
     Bounds, EntryResult, ErrorCode, Failure, Found, Item, ItemValue, RequestOutcome, Shortfall,
     Written, WrittenItem,
 };
-use tombolo_replication::{ItemKey, Quorum, TableId};
+use tombolo_replication::{ItemKey, Quorum, StartRecords, TableId};
 
 use crate::change::recorded_conflict;
-use crate::envelope::{append, collect_exact, decode_exact, strip_version};
+use crate::envelope::{append, collect_exact, decode_exact, strip_version, take};
 use crate::item_request::{SessionV1, decode_key, decode_session, encode_session};
 use crate::replica_table::{ReplicaLookup, ReplicaTable};
 use crate::rules::require;
+use crate::start::{StartV1, decode_starts, encode_starts};
 use crate::types::decode_json;
 use crate::vector::{VectorV1, decode_vector, encode_vector};
 use crate::wire::{RecordedConflictV1, WireStamp, raw};
-use crate::{DecodeError, EncodeError, ScanCursor, decode_cursor, encode_cursor};
+use crate::{DecodeError, EncodeError, ScanCursor, WireTags, decode_cursor, encode_cursor};
 
 const VERSION: u8 = 1;
+/// The version that holds the tags of the session and the start records, and then a response of version 1.
+const WITH_STARTS: u8 = 2;
 const WHAT: &str = "item response";
 
 /// The result of a forwarded request, and what it changed for the client.
@@ -32,6 +35,8 @@ pub struct ForwardedResponse {
     pub session: Session,
     /// The streams whose lost changes the session has dropped, each with its last remaining sequence.
     pub lost: BTreeMap<ReplicaId, u64>,
+    /// The starts that wrote the changes which the session and the result name.
+    pub starts: StartRecords,
     /// True if conditions were decided for the whole cluster.
     pub is_decided_globally: bool,
     /// The quorums of the request, if they do not overlap. Only their sizes are encoded.
@@ -55,6 +60,25 @@ pub enum ItemResponse {
     Items(Vec<Item>),
     /// Redis commands were executed.
     Replies(Vec<u8>),
+}
+
+impl ItemResponse {
+    /// Visits each version and position that a client may get.
+    pub fn visit_vectors(&self, visit: &mut dyn FnMut(&VersionVector)) {
+        match self {
+            Self::Found(found) => visit(&found.item.version),
+            Self::Page(page) => {
+                visit(&page.position);
+                page.items.iter().for_each(|item| visit(&item.version));
+            }
+            Self::Written(written) => written.items.iter().for_each(|it| visit(&it.item.version)),
+            Self::Results(results) => {
+                results.iter().flatten().for_each(|it| visit(&it.item.version));
+            }
+            Self::Items(items) => items.iter().for_each(|item| visit(&item.version)),
+            Self::Replies(_) => {}
+        }
+    }
 }
 
 /// A part of a scan.
@@ -177,11 +201,28 @@ impl ForwardedResponse {
             weak_quorum: self.weak_quorum.map(|Quorum { n, w, r, .. }| (n, w, r)),
             result,
         };
-        append(WHAT, vec![VERSION], &wire)
+        let mut out = Vec::new();
+        if !self.session.tags().is_empty() || !self.starts.is_empty() {
+            let tags = WireTags::new(self.session.tags(), &self.session.seen());
+            let mut replicas = ReplicaTable::default();
+            let starts = encode_starts(&self.starts, &mut replicas)?;
+            out = append(WHAT, out, &(WITH_STARTS, tags, replicas.into_replicas(), starts))?;
+        }
+        append(WHAT, out, &(VERSION, wire))
     }
 
     /// The inverse of [`Self::encode`].
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let [WITH_STARTS, rest @ ..] = bytes else { return Self::decode_untagged(bytes) };
+        let ((tags, replicas, starts), rest) =
+            take::<(WireTags, Vec<ReplicaId>, Vec<StartV1>)>(WHAT, rest)?;
+        let mut decoded = Self::decode_untagged(rest)?;
+        decoded.session.set_tags(tags.decode(&decoded.session.seen())?);
+        decoded.starts = decode_starts(&starts, ReplicaLookup::new(&replicas)?)?;
+        Ok(decoded)
+    }
+
+    fn decode_untagged(bytes: &[u8]) -> Result<Self, DecodeError> {
         let wire: ResponseV1<'_> = decode_exact(WHAT, strip_version(WHAT, VERSION, bytes)?)?;
         let result = match wire.result {
             ResultV1::Failed(failure) => Err(decode_failure(failure)),
@@ -213,6 +254,7 @@ impl ForwardedResponse {
         Ok(Self {
             session: decode_session(wire.session)?,
             lost: wire.lost,
+            starts: StartRecords::default(),
             is_decided_globally: wire.is_decided_globally,
             weak_quorum: wire.weak_quorum.map(quorum),
             result,

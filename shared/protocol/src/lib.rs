@@ -48,6 +48,7 @@ mod session;
 mod settled;
 mod skim;
 mod space;
+mod start;
 mod stored_rows;
 mod tentative;
 mod timeline;
@@ -105,8 +106,9 @@ pub use session::{
     SessionKey, SessionToken, SessionTokenError, TOKEN_BYTES_MAX, decode_session, encode_session,
 };
 pub use skim::{Skimmed, skim_row};
+pub use start::WireTags;
 pub use stored_rows::RowReplicas;
 pub use tentative::{decode_void_write, encode_void_write};
 pub use timeline::{decode_timeline, encode_timeline};
 pub use tunnel_mark::{TunnelClient, TunnelMark};
-pub use version::{decode_version, encode_version};
+pub use version::{decode_tagged, decode_version, encode_tagged, encode_version};

@@ -5,14 +5,16 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use tombolo_causality::{ReplicaId, Session, VersionVector};
+use tombolo_causality::{ReplicaId, Session, StartTags, VersionVector};
 
 use crate::envelope::{append, decode_exact, strip_version};
 use crate::limits::STREAMS_MAX;
 use crate::rules::{ascending, at_most, require};
-use crate::{DecodeError, EncodeError};
+use crate::{DecodeError, EncodeError, WireTags};
 
 const VERSION: u8 = 1;
+/// The version that appends the start ids.
+const WITH_IDS: u8 = 2;
 const WHAT: &str = "session token";
 
 /// The longest token, in bytes of text.
@@ -91,20 +93,21 @@ pub fn encode_session(
     session: &Session,
     everywhere: impl FnOnce() -> VersionVector,
 ) -> Result<SessionToken, EncodeError> {
-    match token(key, &entries(session)) {
+    let token = |entries: &[EntryV1]| token(key, entries, session.tags());
+    match token(&entries(session)) {
         Err(EncodeError::TooLarge { .. }) => {}
         encoded => return Ok(SessionToken { text: encoded?, dropped: 0 }),
     }
     let mut shorter = session.clone();
     shorter.merge();
-    match token(key, &entries(&shorter)) {
+    match token(&entries(&shorter)) {
         Err(EncodeError::TooLarge { .. }) => shorter.prune(&everywhere()),
         encoded => return Ok(SessionToken { text: encoded?, dropped: 0 }),
     }
     let mut entries = entries(&shorter);
     let before = entries.len();
     loop {
-        match token(key, &entries) {
+        match token(&entries) {
             Err(EncodeError::TooLarge { .. }) => drop(entries.pop()),
             encoded => return Ok(SessionToken { text: encoded?, dropped: before - entries.len() }),
         }
@@ -124,18 +127,39 @@ pub fn decode_session(key: &SessionKey, text: &[u8]) -> Result<Session, SessionT
     if differing != 0 {
         return Err(damaged);
     }
-    let entries: Vec<EntryV1> = decode_exact(WHAT, strip_version(WHAT, VERSION, plain)?)?;
-    check(&entries).map_err(DecodeError::from)?;
-    let written = entries.iter().map(|(replica, written, _)| (*replica, *written));
-    let read = entries.iter().map(|(replica, _, read)| (*replica, *read));
-    Ok(Session::from_parts(written.collect(), read.collect()))
+    Ok(decode_fields(plain)?)
 }
 
-fn token(key: &SessionKey, entries: &[EntryV1]) -> Result<String, EncodeError> {
+fn decode_fields(plain: &[u8]) -> Result<Session, DecodeError> {
+    let (entries, tags): (Vec<EntryV1>, _) = match plain {
+        [WITH_IDS, fields @ ..] => {
+            let (entries, tags): (_, WireTags) = decode_exact(WHAT, fields)?;
+            require(WHAT, tags.has_id())?;
+            (entries, Some(tags))
+        }
+        _ => (decode_exact(WHAT, strip_version(WHAT, VERSION, plain)?)?, None),
+    };
+    check(&entries)?;
+    let written = entries.iter().map(|(replica, written, _)| (*replica, *written));
+    let read = entries.iter().map(|(replica, _, read)| (*replica, *read));
+    let mut session = Session::from_parts(written.collect(), read.collect());
+    let seen = seen(&entries);
+    session.set_tags(match tags {
+        Some(tags) => tags.decode(&seen)?,
+        None => StartTags::without_ids(&seen),
+    });
+    Ok(session)
+}
+
+fn token(key: &SessionKey, entries: &[EntryV1], tags: &StartTags) -> Result<String, EncodeError> {
     check(entries)?;
+    let tags = tags.has_id().then(|| WireTags::new(tags, &seen(entries))).filter(WireTags::has_id);
     let mut out = Vec::with_capacity(256);
-    out.push(VERSION);
+    out.push(if tags.is_some() { WITH_IDS } else { VERSION });
     let mut bytes = append(WHAT, out, &entries)?;
+    if let Some(tags) = &tags {
+        bytes = append(WHAT, bytes, tags)?;
+    }
     let tag = key.tag(&bytes);
     bytes.extend_from_slice(&tag);
     at_most("bytes of a session token", bytes.len(), PLAIN_BYTES_MAX)?;
@@ -154,6 +178,12 @@ fn entries(session: &Session) -> Vec<EntryV1> {
     entries.extend(only_written);
     entries.sort_unstable_by_key(|(replica, ..)| *replica);
     entries
+}
+
+/// Returns the last change of each entry.
+fn seen(entries: &[EntryV1]) -> VersionVector {
+    let last = entries.iter().map(|(replica, written, read)| (*replica, *written.max(read)));
+    VersionVector::from(last.collect::<Vec<_>>())
 }
 
 fn check(entries: &[EntryV1]) -> Result<(), crate::rules::FormatViolation> {

@@ -37,6 +37,7 @@ pub(crate) mod body_kind {
     pub(crate) const DELETE_FUNCTION: u8 = 17;
     pub(crate) const SPACES: u8 = 18;
     pub(crate) const TENTATIVE_ITEMS: u8 = 20;
+    pub(crate) const START: u8 = 21;
 }
 
 /// A change. The author is replica 0. [`ChangeDecoder`](crate::ChangeDecoder) reads the fields in this order.

@@ -1,5 +1,5 @@
 //! The catalog holds the cluster's totally ordered metadata: tables, functions, members, spaces, the collection
-//! horizon and the protocol that all regions read.
+//! horizon and the protocol that all regions read. It also holds the start records, which need no order.
 
 mod functions;
 mod spaces;
@@ -12,8 +12,8 @@ use tombolo_causality::{CollectFew as _, Dot, VersionVector};
 use tombolo_datatypes::Horizon;
 
 use crate::{
-    AgreedHorizon, Consistency, ExpiryTimes, Membership, Streams, TableDefinition, TableId,
-    TableName,
+    AgreedHorizon, Consistency, ExpiryTimes, Membership, StartRecord, StartRecords, Streams,
+    TableDefinition, TableId, TableName,
 };
 
 /// The tables, the functions, the members and the collection horizon. Clones share the definitions.
@@ -28,6 +28,7 @@ pub struct Catalog {
     spaces: spaces::RecordedSpaces,
     collected: Option<Arc<AgreedHorizon>>,
     protocol: u8,
+    starts: StartRecords,
 }
 
 /// The horizon before any garbage collection.
@@ -45,6 +46,16 @@ impl Catalog {
     /// Records that all members and witnesses read `protocol`.
     pub fn upgrade(&mut self, protocol: u8) {
         self.protocol = self.protocol.max(protocol);
+    }
+
+    /// Returns the latest starts of each region.
+    pub fn starts(&self) -> &StartRecords {
+        &self.starts
+    }
+
+    /// Adds the record of a start.
+    pub fn record_start(&mut self, record: StartRecord) {
+        self.starts.add(record);
     }
 
     /// Looks a table up by id.
@@ -141,6 +152,8 @@ impl Catalog {
     pub fn joined(&self, seen: &Streams, other: &Self, other_seen: &Streams) -> Self {
         let mut joined = Self { collected: self.collected.clone(), ..Self::default() };
         joined.protocol = self.protocol.max(other.protocol);
+        joined.starts = self.starts.clone();
+        joined.starts.join(&other.starts);
         joined.functions =
             functions::joined((&self.functions, seen), (&other.functions, other_seen));
         joined.spaces = self.spaces.joined(seen, &other.spaces, other_seen);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
+use tombolo_causality::{Dot, HybridTimestamp, StartId, VersionVector};
 use tombolo_datatypes::Delta;
 
 use crate::tentative::Tentative;
@@ -76,6 +76,13 @@ pub enum Body {
     Collect(VersionVector, crate::ExpiryTimes),
     /// Records that all members and witnesses read this protocol.
     Upgrade(u8),
+    /// Records a [start](crate::StartRecord) of the author. It precedes every other change of that start.
+    Start {
+        /// The start's id.
+        id: StartId,
+        /// Its place among the starts of its region.
+        number: u64,
+    },
     /// Names items whose values a repair, a rollback or another function has changed at the author. It has no
     /// effect on them, and serves only the change feed.
     Announce(Vec<ItemKey>),

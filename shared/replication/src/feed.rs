@@ -8,7 +8,7 @@ mod cursor;
 
 use core::time::Duration;
 
-use tombolo_causality::VersionVector;
+use tombolo_causality::{TaggedVector, VersionVector};
 use tombolo_datatypes::{Projection, Selector, WriteId};
 
 pub use self::builder::BatchBuilder;
@@ -26,7 +26,7 @@ pub enum Since {
     /// The present.
     Now,
     /// A position from a scan or from the feed.
-    After(VersionVector),
+    After(TaggedVector),
 }
 
 /// The things of which each gets one entry in a batch.

@@ -21,6 +21,7 @@ mod pruning;
 mod recording;
 mod reigns;
 mod slice;
+mod start;
 mod state_join;
 mod tables;
 mod transaction;
@@ -29,7 +30,7 @@ mod write;
 
 use std::sync::Arc;
 
-use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, VersionVector};
+use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, StartId, VersionVector};
 use tombolo_datatypes::{ItemLimits, ItemState};
 use tombolo_resolvers::WriteId;
 
@@ -66,6 +67,8 @@ pub struct Leader {
     expired_conflicts: ExpiredConflicts,
     /// The size up to which the ledger keeps the values of a response.
     room_for_values: usize,
+    /// The id of this start, until its record is written.
+    unrecorded_start: Option<StartId>,
 }
 
 impl Leader {
@@ -79,6 +82,7 @@ impl Leader {
             limits: ItemLimits::default(),
             expired_conflicts: ExpiredConflicts::default(),
             room_for_values: usize::MAX,
+            unrecorded_start: None,
         };
         leader.refresh_deps();
         leader

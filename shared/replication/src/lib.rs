@@ -50,6 +50,7 @@ pub mod scheduler;
 mod schema;
 pub mod shipper;
 pub mod space;
+mod starts;
 pub mod state_transfer;
 mod strategy;
 mod table;
@@ -79,6 +80,7 @@ pub use reign::{
     TableGroupRule, Takeover, successor,
 };
 pub use schema::{INDEXES_MAX, IndexDefinition, Schema, SchemaError};
+pub use starts::{StartRecord, StartRecords};
 pub use strategy::{
     AckPolicy, Acks, LeaderFollower, Preset, Quorum, SemiSync, Strategy, TableGroupName, majority,
 };

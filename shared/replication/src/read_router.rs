@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::{RegionId, ReplicaId, Session, VersionVector};
 
-pub use self::lost::RoutingContext;
+pub use self::lost::{Report, RoutingContext};
 use crate::{Consistency, TableId};
 
 /// Returns the changes that a region must have applied to serve a request of `session`.
@@ -87,6 +87,8 @@ pub struct ReadRouter {
     table: Option<TableId>,
     /// The last sequence that is still required of each stream with waived changes.
     last_seqs: BTreeMap<ReplicaId, u64>,
+    /// The part of `last_seqs` whose later changes are lost, not stranded.
+    lost_seqs: BTreeMap<ReplicaId, u64>,
     until_ms: u64,
     hop: Hop,
     /// The peers that failed to serve the request.
@@ -96,10 +98,16 @@ pub struct ReadRouter {
 impl ReadRouter {
     /// Creates a router that waits locally for `required` until `until_ms`.
     pub fn new(required: VersionVector, until_ms: u64, hop: Hop) -> Self {
-        let staleness_ms_max = None;
-        let last_seqs = BTreeMap::new();
-        let tried = Vec::new();
-        Self { required, staleness_ms_max, table: None, last_seqs, until_ms, hop, tried }
+        Self {
+            required,
+            staleness_ms_max: None,
+            table: None,
+            last_seqs: BTreeMap::new(),
+            lost_seqs: BTreeMap::new(),
+            until_ms,
+            hop,
+            tried: Vec::new(),
+        }
     }
 
     /// Requires a staleness of `staleness_ms_max` or less as well.

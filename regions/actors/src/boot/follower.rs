@@ -65,6 +65,7 @@ pub(crate) fn actors(
     let voter = Voter { own, record: VoterRecord::default(), is_confirmed: false };
     let wiring = Wiring {
         settings: &settings,
+        start: None,
         replica: own,
         links: &links,
         membership: &membership,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::OwnedSemaphorePermit;
-use tombolo_causality::VersionVector;
+use tombolo_causality::{TaggedVector, VersionVector};
 use tombolo_replication::feed::{FeedBatch, FeedFilter, Gap, Since};
 use tombolo_replication::read_router::Hop;
 use tombolo_storage::{FeedRead, FeedReader, View};
@@ -92,7 +92,8 @@ impl<'a> Feed<'a> {
         position: VersionVector,
         limit: usize,
     ) -> Result<FeedBatch, RequestError> {
-        self.read_journal(Since::After(position), Arc::new(FeedFilter::ALL), limit, None).await
+        self.read_journal(Since::After(position.into()), Arc::new(FeedFilter::ALL), limit, None)
+            .await
     }
 
     /// Runs `work` on a blocking thread, as one of the feed's readers.
@@ -118,8 +119,10 @@ impl<'a> Feed<'a> {
         };
         let since = match since {
             Since::Now => return Ok(FeedBatch::empty(VersionVector::clone(&until))),
-            Since::After(since) if since.descends(&until) => return Ok(FeedBatch::empty(since)),
-            Since::After(since) => Some(since),
+            Since::After(since) if since.vector.descends(&until) => {
+                return Ok(FeedBatch::empty(since.vector));
+            }
+            Since::After(since) => Some(since.vector),
             Since::Oldest => None,
         };
         let reader = Arc::clone(&self.0.feed.reader);
@@ -157,9 +160,18 @@ impl<'a> Feed<'a> {
     /// stranded: its consumer may have seen their writes.
     pub async fn reach_position(
         self,
-        position: &VersionVector,
+        TaggedVector { vector: position, tags }: &TaggedVector,
         wait: Duration,
     ) -> Result<(), RequestError> {
+        let check_tags = || {
+            let view = self.0.data().view();
+            if view.catalog().starts().has_lost(tags, view.vector()) {
+                self.0.metrics.lost_positions.inc();
+                return Err(self.expired("it includes changes that a restore has undone"));
+            }
+            Ok(())
+        };
+        check_tags()?;
         let is_lost = async |wait| {
             let mut router = self.0.peers().router(position.clone(), wait, Hop::Forwarded);
             match self.0.peers().route(&mut router).await {
@@ -169,11 +181,12 @@ impl<'a> Feed<'a> {
             }
         };
         if is_lost(wait).await? && is_lost(LOSS_WAIT.saturating_sub(wait)).await? {
+            self.0.metrics.lost_positions.inc();
             return Err(self.expired(
                 "it includes changes that no reachable region has, or is from another space",
             ));
         }
-        Ok(())
+        check_tags()
     }
 
     /// Returns true if `position` has a change that this replica never wrote, or one of a region that no member

@@ -5,6 +5,7 @@
 //! anything is done.
 
 mod holders;
+mod losses;
 mod staleness;
 
 use core::time::Duration;
@@ -87,6 +88,7 @@ impl<'a> Peers<'a> {
         }
         let mut reported_by_ms = Some(monotonic_ms() + self.report_delay_ms());
         let evidence = self.confirm_home(router).await;
+        let mut has_asked_authors = false;
         loop {
             published.mark_seen();
             answered.mark_seen();
@@ -101,6 +103,13 @@ impl<'a> Peers<'a> {
                 RoutingDecision::Forward { to } => return Ok(Routed::There(to)),
                 RoutingDecision::Refuse if self.drop_stranded(router, &view) => {}
                 RoutingDecision::Refuse if self.drop_lost(router, &view) => {}
+                RoutingDecision::Refuse
+                    if !has_asked_authors && !router.has_required(view.vector()) =>
+                {
+                    has_asked_authors = true;
+                    drop(view);
+                    Box::pin(self.drop_unwritten(router)).await;
+                }
                 RoutingDecision::Refuse => {
                     let behind = staleness.behind.filter(|_| router.has_required(view.vector()));
                     return Err(match behind.zip(router.staleness_ms_max()) {

@@ -20,12 +20,11 @@ impl LeaderActor {
         if !self.overlay.has_unannounced() || self.is_catching_up {
             return Ok(());
         }
-        let own = self.machine.replica();
-        if self.machine.applied().get(&own) > self.overlay.staged_seq(&own) {
-            // A change with an earlier dot must be staged first. That schedules another flush.
+        if self.has_unstaged_change() {
+            // Staging that change schedules another flush.
             return Ok(());
         }
-        if self.disk_space.is_short() {
+        if self.disk_space.is_short() || self.machine.owes_start_record() {
             ctx.run_later(SPACE_RETRY_INTERVAL, Self::flush);
             return Ok(());
         }

@@ -108,7 +108,8 @@ impl LeaderActor {
         self.group.end_turn(&self.metrics);
         self.group = OpenGroup { waiters: take(&mut self.group.waiters), ..OpenGroup::default() };
         self.overlay.set_uptime(instant() - self.started);
-        match self.announce(ctx).and_then(|()| self.overlay.close_group(self.machine.catalog())) {
+        let staged = self.stage_start_record().and_then(|()| self.announce(ctx));
+        match staged.and_then(|()| self.overlay.close_group(self.machine.catalog())) {
             Ok(None) => self.stop_if_done(ctx),
             Ok(Some(group)) => {
                 #[expect(clippy::cast_precision_loss, reason = "groups are small")]

@@ -75,6 +75,7 @@ impl Handler<ProposeHorizon> for LeaderActor {
         ProposeHorizon { horizon, due_ms }: ProposeHorizon,
         ctx: &mut Self::Context,
     ) {
+        self.record_start(ctx);
         if self.admission_error().is_some() || self.scheduler.delays_horizons() {
             // The next round proposes it again.
             return;

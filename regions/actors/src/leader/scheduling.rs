@@ -78,6 +78,7 @@ impl LeaderActor {
         message: &mut dyn Scheduled,
         ctx: &mut Context<Self>,
     ) -> Start {
+        self.record_start(ctx);
         let is_in_database = self.journal.health.lease.is_some();
         let mut lookup = ItemLookup::default();
         let needs = if self.is_ending() {

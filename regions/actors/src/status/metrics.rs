@@ -35,6 +35,12 @@ metrics! {
         IntCounter "tombolo_requests_repeated_total" => repeated;
         /// Writes answered 412 because their precondition failed.
         IntCounter "tombolo_conditions_unmet_total" => conditions_unmet;
+        /// Tokens that had seen a lost write, by kind: version (refused), session (told) or position (of the feed or of
+        /// /couch). A snapshot that is put back in all regions shows only here. A client can also invent a version.
+        IntCounter "tombolo_lost_tokens_total" =>
+            lost_versions { kind = "version" },
+            lost_sessions { kind = "session" },
+            lost_positions { kind = "position" };
         /// Writes answered 504 because fewer than w regions acknowledged them in time.
         IntCounter "tombolo_write_concerns_unmet_total" => concerns_unmet;
         /// Time that requests waited for this region to catch up with their session.

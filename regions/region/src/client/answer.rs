@@ -50,7 +50,10 @@ impl Client<'_> {
                 context.set_account(reservation.account().clone());
                 context.hold_request(reservation);
             }
-            Client::new(region, context).execute(request, span).await
+            let result = Client::new(region, context).execute(request, span).await;
+            context.drop_lost_tags(region);
+            context.share_starts(region, result.as_ref().ok());
+            result
         })
         .await
     }
@@ -81,9 +84,14 @@ impl Client<'_> {
             Err(ErrorCode::StorageFailed | ErrorCode::StorageUnreadable) => INTERNAL_ERROR,
             _ => DONE,
         };
-        let ClientContext { session, lost, is_decided_globally, weak_quorum, times, .. } = context;
-        let response =
-            ForwardedResponse { session, lost, is_decided_globally, weak_quorum, result };
+        let response = ForwardedResponse {
+            session: context.session,
+            lost: context.lost,
+            starts: context.peer_starts,
+            is_decided_globally: context.is_decided_globally,
+            weak_quorum: context.weak_quorum,
+            result,
+        };
         let reply = match response.encode() {
             Ok(body) => ForwardReply { status, headers: Vec::new(), body },
             Err(error) => {
@@ -91,7 +99,7 @@ impl Client<'_> {
                 ForwardReply::without_content(UNKNOWN)
             }
         };
-        Answered { reply, result: Some(response.result), times }
+        Answered { reply, result: Some(response.result), times: context.times }
     }
 
     async fn execute(

@@ -263,10 +263,11 @@ impl Client<'_> {
 
 impl ClientContext {
     /// Joins the states that two parts of one request have left.
-    fn join(mut self, other: Self) -> Self {
+    fn join(mut self, mut other: Self) -> Self {
+        self.learn_losses(&other.lost);
+        other.learn_losses(&self.lost);
         self.session.join(&other.session);
-        self.lost.extend(other.lost);
-        self.session.truncate(&self.lost);
+        self.peer_starts.join(&other.peer_starts);
         Self {
             is_decided_globally: self.is_decided_globally && other.is_decided_globally,
             weak_quorum: self.weak_quorum.or(other.weak_quorum),

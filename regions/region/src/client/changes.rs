@@ -194,7 +194,7 @@ async fn await_entries(
         }
         pacer.ready().await;
         pacer.record_send(Instant::now());
-        batch = read_batch(region, Since::After(batch.next), filter, limit).await?;
+        batch = read_batch(region, Since::After(batch.next.into()), filter, limit).await?;
         reads += 1;
     }
     Ok((batch, permit))

@@ -9,6 +9,7 @@ use tombolo_actors::forwarding::{NOT_DONE, body_bytes_max, is_safe};
 use tombolo_actors::{ForwardError, ForwardReply, ForwardRequest, Impairment, RequestError};
 use tombolo_causality::RegionId;
 use tombolo_protocol::{EncodeError, ForwardedRequest, ForwardedResponse, ItemResponse};
+use tombolo_replication::StartRecord;
 use tombolo_replication::idempotency::IdempotencyRecord;
 
 use super::call::ClientCall;
@@ -122,6 +123,9 @@ impl ClientCall<'_> {
             // An older member keeps every key for the whole time.
             identity.life_s = None;
         }
+        if !gate.allows(StartRecord::PROTOCOL_MIN) {
+            request.drop_tags_without_ids();
+        }
         let body = match encode_within(&request, body_bytes_max(self.region.settings())) {
             Ok(body) => body,
             // The client's own text may be shorter: a comma is shorter than a long element's length prefix.
@@ -166,6 +170,7 @@ impl Client<'_> {
         let context = &mut *self.context;
         context.session = response.session;
         context.lost.extend(response.lost);
+        context.peer_starts.join(&response.starts);
         context.is_decided_globally = response.is_decided_globally;
         context.weak_quorum = response.weak_quorum;
         context.served_by = Some(peer);

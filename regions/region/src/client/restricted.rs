@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use tombolo_actors::{
     ConsumerPermit, ForwardHandler, Impairment, PubSub, RequestError, SubmitError, TableError,
 };
-use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
+use tombolo_causality::{Dot, RegionId, ReplicaId, TaggedVector, VersionVector};
 use tombolo_memory::{Account, MemoryBudget};
 use tombolo_replication::access::Scope;
 use tombolo_replication::feed::FeedBatch;
@@ -87,6 +87,15 @@ impl RestrictedRegion {
     /// Returns the peers that have a working link and speak `protocol_min`, the nearest first.
     pub fn connected_peers(&self, protocol_min: u8) -> Vec<RegionId> {
         self.0.peers().connected(protocol_min)
+    }
+
+    /// Returns true if `position` has seen a change that is known to be lost.
+    pub async fn has_lost(&self, position: &TaggedVector) -> bool {
+        let is_lost = self.0.peers().has_lost(position).await;
+        if is_lost {
+            self.0.metrics().lost_positions.inc();
+        }
+        is_lost
     }
 
     /// Returns the local documents of `table`.

@@ -152,6 +152,7 @@ impl ClientCall<'_> {
         freshness: Freshness<'_>,
         mut wait: Duration,
     ) -> Result<Option<PeerReply>, RequestError> {
+        self.context.drop_lost_tags(self.region);
         let mut required = freshness.level.level().required(&self.context.session);
         if let Some(version) = freshness.version {
             required.join(version);
@@ -172,6 +173,7 @@ impl ClientCall<'_> {
         loop {
             let found = self.region.peers().route(&mut router).await;
             self.truncate_session(router.last_seqs().clone());
+            self.lost_seqs.extend(router.lost_seqs());
             let Routed::There(peer) = found? else { return Ok(None) };
             if let ForwardOutcome::Answered(reply) = self.forward(peer, peer_wait).await?
                 && reply.status() != NOT_DONE

@@ -167,6 +167,7 @@ impl<'a> ClientCall<'a> {
         command: &mut WriteCommand,
         home_table: Option<&HomeTable>,
     ) -> WriteCommand {
+        self.drop_lost_versions(command);
         let Some(table) = home_table else {
             return WriteCommand { items: core::mem::take(&mut command.items), ..*command };
         };

@@ -87,7 +87,7 @@ impl Application<'_> {
             return Ok(());
         };
         let left = Operation::Put(json(&(number(account) - amount).to_string()));
-        let condition = Some(Condition::Versions(vec![account.version.clone()]));
+        let condition = Some(Condition::version(account.version.clone()));
         let writes = vec![
             ItemWrite { condition, ..write(ACCOUNTS, from, left) },
             write(SAVINGS, to, Operation::Increment(amount - 1)),

@@ -133,7 +133,7 @@ impl<'a> Carts<'a> {
             Operation::Put(json(&serde_json::json!({ "items": numbers }).to_string()))
         };
         let condition = match item.value {
-            Some(_) => Condition::Versions(vec![item.version.clone()]),
+            Some(_) => Condition::version(item.version.clone()),
             None => Condition::Absent,
         };
         let writes = [ItemWrite { condition: Some(condition), ..write(CARTS, key, operation) }];

@@ -76,7 +76,7 @@ impl<'a> Consumer<'a> {
             return true;
         };
         let query = FeedQuery {
-            since: Since::After(since.clone()),
+            since: Since::After(since.clone().into()),
             limit: self.random.pick([1, 4, 100]),
             wait: Duration::from_millis(self.random.pick([0, 100])),
             one_entry: self.random.pick([OneEntry::PerText, OneEntry::PerItem]),

@@ -84,7 +84,7 @@ impl Application<'_> {
                 let command = ClusterCommand::Table(TableCommand {
                     name: name.clone(),
                     operation: TableOperation::Reconfigure(Box::new(change)),
-                    condition: Some(Condition::Versions(vec![table.version()])),
+                    condition: Some(Condition::version(table.version())),
                     request: None,
                 });
                 self.send(region, ClientOperation::ClusterCommand(command)).await;
@@ -107,11 +107,8 @@ impl Application<'_> {
             return;
         };
         let seen = receipts(&values(&item).pop().unwrap_or_default());
-        let unchanged = if item.value.is_some() {
-            Condition::Versions(vec![item.version])
-        } else {
-            Condition::Absent
-        };
+        let unchanged =
+            if item.value.is_some() { Condition::version(item.version) } else { Condition::Absent };
         let receipt = self.0.next_number().to_string();
         let field = pointer(poll.key);
         for (name, operand) in

@@ -68,7 +68,7 @@ impl Application<'_> {
                     _ => self.0.wait_to_retry(DEEDS, region).await?,
                 }
             };
-            let condition = Some(Condition::Versions(vec![item.version.clone()]));
+            let condition = Some(Condition::version(item.version.clone()));
             let deed = ItemWrite { condition, ..write(DEEDS, key, Operation::Put(json("0"))) };
             let has_matched = match self.write_one(region, deed, WriteOptions::default()).await {
                 Some(Ok(_)) => true,

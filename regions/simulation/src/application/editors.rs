@@ -82,7 +82,7 @@ impl<'a> Editors<'a> {
             let key = random.below(KEYS);
             let Some((text, version)) = self.read(region, key).await else { continue };
             let at = random.index(text.len() + 1);
-            let condition = Some(Condition::Versions(vec![version]));
+            let condition = Some(Condition::version(version));
             match random.below(12) {
                 0 => self.compact(region, key).await?,
                 1 if key == SCRATCH => {

@@ -102,7 +102,7 @@ async fn go_on(region: &Region, held: &StrandedPositions) -> Result<bool, Reques
     Client::new(region, &mut writer).write(&saving, &WriteOptions::default()).await?;
 
     let mut consumer = ClientContext::new(Hop::First, Session::new());
-    let since = query(Since::After(held.position.clone()));
+    let since = query(Since::After(held.position.clone().into()));
     match Client::new(region, &mut consumer).changes(&since, Guarantees::default()).await {
         Ok(_) => Ok(false),
         Err(error) if error.failure().code == ErrorCode::PositionExpired => {

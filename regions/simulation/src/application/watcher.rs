@@ -127,7 +127,7 @@ impl<'a> Watcher<'a> {
         };
         let query = FeedQuery {
             table: Some(self.table.to_owned()),
-            since: Since::After(list.position.clone()),
+            since: Since::After(list.position.clone().into()),
             limit: self.random.pick([2, 100]),
             wait: Duration::from_millis(self.random.pick([0, 100])),
             one_entry: OneEntry::PerItem,

@@ -74,7 +74,10 @@ impl Oracle {
             }
             let if_match = match &write.condition {
                 Some(Condition::Versions(versions)) => Some(
-                    versions.iter().map(|it| self.translate_version(&change.dot, it)).collect(),
+                    versions
+                        .iter()
+                        .map(|it| self.translate_version(&change.dot, &it.vector))
+                        .collect(),
                 ),
                 _ => None,
             };

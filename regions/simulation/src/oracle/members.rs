@@ -45,7 +45,10 @@ impl MembershipLog {
 
     /// Checks and records a change that became durable for the first time.
     pub(crate) fn learn(&mut self, change: &Change) -> Result<(), Violation> {
-        let is_of_items = matches!(change.body, Body::Items(_) | Body::Announce(_) | Body::Stub(_));
+        let is_of_items = matches!(
+            change.body,
+            Body::Items(_) | Body::Announce(_) | Body::Stub(_) | Body::Start { .. }
+        );
         if is_of_items && self.by_version.is_empty() {
             return Ok(());
         }

@@ -91,8 +91,7 @@ impl<'a> TimelineClient<'a> {
             2..5 if is_register || item.0 == WorkloadTable::FailoverCounter => {
                 let Some((found, version)) = self.read(item).await else { return };
                 let value = if is_register { value } else { Some(found.unwrap_or(0) + 1) };
-                let condition =
-                    found.map_or(Condition::Absent, |_| Condition::Versions(vec![version]));
+                let condition = found.map_or(Condition::Absent, |_| Condition::version(version));
                 self.write(item, KeyAction::Swap(found, value), Some(condition)).await
             }
             5 if is_register => {

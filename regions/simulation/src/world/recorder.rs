@@ -166,7 +166,7 @@ fn recorded_condition(condition: &leader::Condition) -> Option<RecordedCondition
         leader::Condition::Absent => Some(RecordedCondition::Absent),
         leader::Condition::Present => Some(RecordedCondition::Present),
         leader::Condition::Versions(versions) => {
-            versions.first().cloned().map(RecordedCondition::Version)
+            versions.first().map(|version| RecordedCondition::Version(version.vector.clone()))
         }
     }
 }

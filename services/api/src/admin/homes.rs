@@ -7,12 +7,12 @@ use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use tombolo_bodies::homes::{FailoverBody, HomeBody, MoveResultBody, StrandedWriteBody};
 use tombolo_causality::RegionId;
-use tombolo_protocol::encode_version;
 use tombolo_region::{HomeReport, MovePreview, StrandedWrite, find_table};
 use tombolo_replication::access::{Grants, Scope};
 use tombolo_replication::leader::Condition;
 use tombolo_replication::{TableDefinition, Takeover};
 
+use crate::data::versions::VersionEncoder;
 use crate::http::rfc3339;
 use crate::problem::{Problem, excerpt};
 use crate::request::ApiRequest;
@@ -181,7 +181,8 @@ fn home_body(cx: &ApiContext, grants: &Grants, report: HomeReport) -> Result<Hom
     let view = cx.region.data().view();
     let members = table.group().into_iter().flat_map(|group| view.catalog().tables_of(group));
     let members = members.map(|member| member.name.to_string());
-    let stranded = stranded.into_iter().map(|write| stranded_write_body(write, &table));
+    let versions = VersionEncoder::local(&cx.region);
+    let stranded = stranded.into_iter().map(|write| stranded_write_body(write, &table, &versions));
     let state = match (table.reign.takeover, &reason) {
         (Some(_), _) => "taking_over",
         (None, Some(_)) => "unavailable",
@@ -212,6 +213,7 @@ fn move_result_body(MovePreview { home, epoch, deposed, obstacle }: MovePreview)
 fn stranded_write_body(
     write: StrandedWrite,
     table: &TableDefinition,
+    versions: &VersionEncoder,
 ) -> Result<StrandedWriteBody, Problem> {
     let (method, body) = write.operation.and_then(request_for).unzip();
     let ttl_ms = match write.expires_at_ms {
@@ -230,7 +232,7 @@ fn stranded_write_body(
         method: method.filter(|_| write.refusal.is_none()).map(str::to_owned),
         value: body.flatten().and_then(|body| RawValue::from_string(body).ok()),
         ttl_ms,
-        if_match: version.as_ref().map(encode_version).transpose()?,
+        if_match: version.map(|version| versions.encode(&version)).transpose()?,
         if_none_match: matches!(write.condition, Some(Condition::Absent)).then(|| "*".to_owned()),
         refusal: write.refusal.filter(|_| write.is_void).map(str::to_owned),
         change_writes: Some(write.change_writes).filter(|count| *count > 1),

@@ -9,11 +9,11 @@ use tombolo_bodies::redis::{RedisElementBody, RedisKeyBody};
 use tombolo_datatypes::Presence;
 use tombolo_datatypes::redis::stream::{StreamSection, id_in, unpack_fields};
 use tombolo_datatypes::redis::{Draft, Element, Kind, Value, key_bytes, score_of};
-use tombolo_protocol::encode_version;
 use tombolo_replication::Consistency;
 use tombolo_replication::request::{ErrorCode, Guarantees};
 
 use crate::data::scan;
+use crate::data::versions::VersionEncoder;
 use crate::http::rfc3339;
 use crate::mount::{RedisEdit, SocketService};
 use crate::problem::Problem;
@@ -63,7 +63,7 @@ pub(crate) async fn get(
     let body = RedisKeyBody {
         key: key.as_str().to_owned(),
         r#type: kind.name().to_owned(),
-        version: encode_version(state.context())?,
+        version: VersionEncoder::local(&cx.region).encode(state.context())?,
         written_at: rfc3339::text(written.stamp.millis()),
         written_in: written.dot.replica.region.to_string(),
         expires_at: draft.deadline().map(rfc3339::text),

@@ -13,7 +13,7 @@ use actix_web::http::header::{self, HeaderMap, HeaderName, HeaderValue};
 use actix_web::http::{Method, StatusCode};
 use tokio::sync::watch;
 use tombolo_causality::VersionVector;
-use tombolo_protocol::{DecodeError, decode_version, encode_version};
+use tombolo_protocol::{DecodeError, decode_tagged};
 use tombolo_region::{Client, FeedSelection, SubmitError};
 use tombolo_replication::feed::{FeedFilter, FeedPage, FeedQuery, OneEntry, Since};
 
@@ -21,6 +21,7 @@ use self::entry_json::Subject;
 use self::stream::EventStream;
 use self::tail::FeedTail;
 use super::scan;
+use crate::data::versions::VersionEncoder;
 use crate::http::long_body::JsonBody;
 use crate::http::rfc3339;
 use crate::problem::Problem;
@@ -112,17 +113,18 @@ fn query(request: &ApiRequest<'_>, is_stream: bool, wait: Duration) -> Result<Fe
 }
 
 fn since(text: &str) -> Result<Since, DecodeError> {
-    if text == "now" { Ok(Since::Now) } else { decode_version(text).map(Since::After) }
+    if text == "now" { Ok(Since::Now) } else { decode_tagged(text).map(Since::After) }
 }
 
 fn page_json(cx: &ApiContext, page: &FeedPage) -> Result<JsonBody, Problem> {
+    let versions = VersionEncoder::local(&cx.region);
     let mut body = JsonBody::default();
     body.extend_from_slice(b"{\"changes\":[");
     for (nth, entry) in page.entries.iter().enumerate() {
         if nth > 0 {
             body.push(b',');
         }
-        entry_json::begin(&mut body, &encode_version(&entry.position)?);
+        entry_json::begin(&mut body, &versions.encode(&entry.position)?);
         let subject = match &entry.item {
             Some(item) if entry.is_unmatched => Subject::Unmatched(item),
             Some(item) => Subject::Item(item),
@@ -130,7 +132,7 @@ fn page_json(cx: &ApiContext, page: &FeedPage) -> Result<JsonBody, Problem> {
         };
         entry_json::finish(&mut body, &cx.region, &entry.table, entry.written, subject)?;
     }
-    let next = encode_version(&page.next)?;
+    let next = versions.encode(&page.next)?;
     let more = if page.has_more { ",\"more\":true" } else { "" };
     body.extend_from_slice(format!("],\"next\":\"{next}\"{more}").as_bytes());
     if let Some(time_ms) = page.time_ms {

@@ -10,13 +10,12 @@ use serde::Serialize;
 use serde_json::json;
 use tokio::task::yield_now;
 use tombolo_datatypes::Operation;
-use tombolo_protocol::encode_version;
 use tombolo_region::{Client, Guarantees, RequestError};
 use tombolo_replication::request::{ItemWrite, Returns, WriteOptions, WrittenItem};
 
 use crate::access::Access;
 use crate::data::form::Form;
-use crate::data::item_json::VersionTexts;
+use crate::data::versions::{VersionEncoder, VersionTexts};
 use crate::data::{item_json, items};
 use crate::http::long_body::JsonBody;
 use crate::http::reply::with_region_scope;
@@ -64,7 +63,7 @@ pub(crate) async fn transact(
         written.map_err(|error| locate(error, |at| entries.get(at).map(WriteEntry::subject)))?;
     drop(client);
 
-    let mut versions = VersionTexts::default();
+    let mut versions = VersionTexts::new(VersionEncoder::new(&cx.region, &request.context));
     let body = list("results", zip(&entries, &written.items), |out, (entry, item)| {
         add_result(out, &mut versions, entry, item, None)
     })?;
@@ -93,7 +92,7 @@ pub(crate) async fn batch(
         Ok(()) => results.next(),
         Err(problem) => Some(Err(problem)),
     });
-    let mut versions = VersionTexts::default();
+    let mut versions = VersionTexts::new(VersionEncoder::new(&cx.region, &request.context));
     let mut shortage = None;
     let body = list("results", zip(&entries, results), |out, (entry, result)| match result {
         Ok(item) => {
@@ -155,10 +154,11 @@ pub(crate) async fn read(
     };
     let items = request.client(cx, &[]).read_many(&reads, guarantees).await;
     let items = items.map_err(|error| locate(error, subject))?;
+    let versions = VersionEncoder::new(&cx.region, &request.context);
     let body = list("items", items, |out, item| {
         let form = Form::of_item(&cx.region, &item);
         match item.value {
-            Some(_) => item_json::add_read(out, &item, form, &encode_version(&item.version)?),
+            Some(_) => item_json::add_read(out, &item, form, &versions.encode(&item.version)?),
             None => out.extend_from_slice(b"null"),
         }
         Ok(())

@@ -11,7 +11,6 @@ use tombolo_bodies::conflicts::{
 };
 use tombolo_causality::CollectFew as _;
 use tombolo_datatypes::{ItemState, Outcome};
-use tombolo_protocol::encode_version;
 use tombolo_region::host::permits::run_blocking;
 use tombolo_region::memory::Meter;
 use tombolo_region::{Fold, Folded};
@@ -24,6 +23,7 @@ use tombolo_replication::{
 use crate::data::conflicts::{conflict_body, raw};
 use crate::data::form::Form;
 use crate::data::metered;
+use crate::data::versions::VersionEncoder;
 use crate::http::reply::with_etag;
 use crate::http::rfc3339;
 use crate::problem::Problem;
@@ -69,17 +69,19 @@ async fn try_get(cx: &ApiContext, request: &mut ApiRequest<'_>) -> Result<HttpRe
         Some(fold) => Some((cx.region.resolvers().fold(&fold, &meter.account()).await?, fold)),
         None => None,
     };
-    let version = encode_version(state.context())?;
+    let version = VersionEncoder::local(&cx.region).encode(state.context())?;
+    let tag = version.clone();
     let permit = cx.conflict_page_permits.acquire().await?;
-    let write = move || history_json(&table, &item.key, &state, folded.as_ref(), &meter);
+    let write = move || history_json(&table, &item.key, &state, version, folded.as_ref(), &meter);
     let json = run_blocking(permit, write).await??;
-    Ok(with_etag(cx.responses.json(StatusCode::OK, json), &version))
+    Ok(with_etag(cx.responses.json(StatusCode::OK, json), &tag))
 }
 
 fn history_json(
     table: &TableDefinition,
     key: &Key,
     state: &ItemState,
+    version: String,
     folded: Option<&(Folded, Fold)>,
     meter: &Meter,
 ) -> Result<Vec<u8>, Problem> {
@@ -101,7 +103,7 @@ fn history_json(
     let body = HistoryBody {
         key: key.to_owned(),
         key_base64: form.key_base64(key),
-        version: encode_version(state.context())?,
+        version,
         writes: writes.iter().map(|write| write_body(write, form)).collect(),
         totals: totals(state),
         floor: bounds.as_ref().map(|it| it.floor),

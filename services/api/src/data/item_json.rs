@@ -1,8 +1,6 @@
 //! This module writes items as JSON. It passes values on as they were sent, without parsing them.
 
 use actix_web::http::StatusCode;
-use tombolo_causality::VersionVector;
-use tombolo_protocol::encode_version;
 use tombolo_replication::request::{Bounds, Item, ItemValue};
 use tombolo_resolvers::WriteId;
 
@@ -13,22 +11,6 @@ use crate::problem::Problem;
 
 /// The capacity for everything except the key and the value.
 const OVERHEAD_BYTES: usize = 256;
-
-/// Encodes the versions of a list. Items that one change has written often have the same.
-#[derive(Default)]
-pub(crate) struct VersionTexts {
-    last: VersionVector,
-    text: String,
-}
-
-impl VersionTexts {
-    pub(crate) fn encode(&mut self, version: &VersionVector) -> Result<&str, Problem> {
-        if self.text.is_empty() || self.last != *version {
-            *self = Self { text: encode_version(version)?, last: version.clone() };
-        }
-        Ok(&self.text)
-    }
-}
 
 /// Writes `{"key":…,"value":…,"version":…,"written_at":…,"written_in":…}` for a read. `"siblings":[…]` may
 /// replace the value, and a bounded counter adds `floor` and `shares`.

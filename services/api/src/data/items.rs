@@ -4,13 +4,13 @@ use actix_web::HttpResponse;
 use actix_web::http::header::HeaderMap;
 use actix_web::http::{Method, StatusCode};
 use tombolo_datatypes::{JsonText, Operation};
-use tombolo_protocol::encode_version;
 use tombolo_region::Client;
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{ItemWrite, Returns, Ttl, WriteOptions, Written, WrittenItem};
 
 use crate::data::form::Form;
 use crate::data::item_json;
+use crate::data::versions::VersionEncoder;
 use crate::http::reply::{set_acks, set_current_value, set_minimal, with_etag, with_region_scope};
 use crate::problem::Problem;
 use crate::request::body::{Media, parse_aside, parse_json};
@@ -31,7 +31,7 @@ pub(crate) async fn get(
         return Err(Problem::NoSuchItem);
     }
 
-    let version = encode_version(&item.version)?;
+    let version = VersionEncoder::new(&cx.region, &request.context).encode(&item.version)?;
     // A new function changes a value and leaves its version.
     let has_function = || {
         let view = cx.region.data().view();
@@ -86,7 +86,8 @@ pub(crate) async fn write(
     drop(client);
 
     let item = written.items.first().ok_or(Problem::NoSuchItem)?;
-    let reply = acknowledge(cx, request, &written, reply(cx, item, method, returns)?);
+    let versions = VersionEncoder::new(&cx.region, &request.context);
+    let reply = acknowledge(cx, request, &written, reply(cx, &versions, item, method, returns)?);
     Ok(if is_conditional { with_region_scope(reply) } else { reply })
 }
 
@@ -126,6 +127,7 @@ async fn parse_patch(
 
 fn reply(
     cx: &ApiContext,
+    versions: &VersionEncoder,
     WrittenItem { item, existed, .. }: &WrittenItem,
     method: &Method,
     returns: Returns,
@@ -135,7 +137,7 @@ fn reply(
     } else {
         let status =
             if method == Method::PUT && !existed { StatusCode::CREATED } else { StatusCode::OK };
-        let version = encode_version(&item.version)?;
+        let version = versions.encode(&item.version)?;
         let body = item_json::written(item, Form::of_item(&cx.region, item), &version);
         with_etag(cx.responses.items(status, body), &version)
     };

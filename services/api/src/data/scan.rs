@@ -4,13 +4,12 @@
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use tombolo_datatypes::{JsonText, Projection, Selector};
-use tombolo_protocol::{
-    IndexQuery, Page, ScanCursor, ScanRange, decode_cursor, encode_cursor, encode_version,
-};
+use tombolo_protocol::{IndexQuery, Page, ScanCursor, ScanRange, decode_cursor, encode_cursor};
 use tombolo_replication::request::Returns;
 
 use crate::data::form::Form;
 use crate::data::item_json;
+use crate::data::versions::VersionEncoder;
 use crate::http::long_body::JsonBody;
 use crate::http::percent::{Plus, decode};
 use crate::problem::Problem;
@@ -50,6 +49,7 @@ async fn answer(
     let Page { items, next, position, examined, count } =
         request.client(cx, &[]).scan(&name, range, guarantees).await?;
 
+    let versions = VersionEncoder::new(&cx.region, &request.context);
     let mut body = JsonBody::with_capacity(items.iter().map(item_json::capacity).sum());
     if range.is_count {
         body.extend_from_slice(format!("{{\"count\":{count}").as_bytes());
@@ -57,13 +57,13 @@ async fn answer(
         body.extend_from_slice(b"{\"items\":");
         item_json::add_list(&mut body, &items, |out, item| {
             let form = Form::of_item(&cx.region, item);
-            item_json::add_read(out, item, form, &encode_version(&item.version)?);
+            item_json::add_read(out, item, form, &versions.encode(&item.version)?);
             Ok(())
         })?;
     }
     let next = next.as_ref().map(encode_cursor).transpose()?;
     let next = next.map_or_else(|| "null".to_owned(), |next| format!("\"{next}\""));
-    let position = encode_version(&position)?;
+    let position = versions.encode(&position)?;
     let end = format!(",\"next\":{next},\"examined\":{examined},\"position\":\"{position}\"}}");
     body.extend_from_slice(end.as_bytes());
     Ok(cx.responses.items(StatusCode::OK, body))

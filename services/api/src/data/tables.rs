@@ -86,11 +86,12 @@ pub(crate) async fn get(
 
     let regions = cx.regions();
     let regions = RegionsTag::new(&names(&regions));
-    let condition = conditions::for_read_with(request.headers, &|tag| regions.version(tag))?;
+    let condition =
+        conditions::for_read_with(request.headers, &|tag| regions.version(tag).map(Into::into))?;
     let table = view.table(&request.name()?)?;
     let version = table.version();
     if let Some(Condition::Versions(versions)) = &condition
-        && !versions.contains(&version)
+        && versions.iter().all(|named| named.vector != version)
     {
         return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
     }
@@ -195,7 +196,8 @@ async fn read_command(
     let ApiRequest { method, headers, .. } = *request;
     let regions = cx.regions();
     let regions = RegionsTag::new(&names(&regions));
-    let condition = conditions::for_write_with(headers, &|tag| regions.version(tag))?;
+    let condition =
+        conditions::for_write_with(headers, &|tag| regions.version(tag).map(Into::into))?;
     // A repeated idempotent request is answered even if its table has been dropped since.
     if method == Method::PATCH && !headers.contains_key(&IDEMPOTENCY_KEY) {
         find_table(&cx.region.data().view(), &request.name()?)?;

@@ -1,8 +1,8 @@
 //! This module parses `If-Match` and `If-None-Match` into conditions on an item or a table.
 
 use actix_web::http::header::{HeaderMap, HeaderName, IF_MATCH, IF_NONE_MATCH};
-use tombolo_causality::VersionVector;
-use tombolo_protocol::decode_version;
+use tombolo_causality::TaggedVector;
+use tombolo_protocol::decode_tagged;
 use tombolo_protocol::limits::VERSIONS_MAX;
 use tombolo_replication::leader::Condition;
 
@@ -10,10 +10,10 @@ use crate::http::entity_tags::{self, EntityTag};
 use crate::problem::Problem;
 
 /// A function that decodes the version in an entity tag.
-type TagDecoder<'a> = &'a dyn Fn(&str) -> Option<VersionVector>;
+type TagDecoder<'a> = &'a dyn Fn(&str) -> Option<TaggedVector>;
 
 pub(crate) fn for_write(headers: &HeaderMap) -> Result<Option<Condition>, Problem> {
-    for_write_with(headers, &|tag| decode_version(tag).ok())
+    for_write_with(headers, &|tag| decode_tagged(tag).ok())
 }
 
 /// Parses the condition of a write, decoding tags with `version_of`.
@@ -36,7 +36,7 @@ pub(crate) fn for_write_with(
 pub(crate) fn for_entry(tag: &str) -> Condition {
     match EntityTag::parse(tag) {
         EntityTag::Any => Condition::Present,
-        EntityTag::Strong(tag) => Condition::Versions(decode_version(tag).into_iter().collect()),
+        EntityTag::Strong(tag) => Condition::Versions(decode_tagged(tag).into_iter().collect()),
         EntityTag::Weak(_) => Condition::Versions(Vec::new()),
     }
 }
@@ -48,7 +48,7 @@ pub(crate) fn check_absent(headers: &HeaderMap) -> Result<(), Problem> {
 }
 
 pub(crate) fn for_read(headers: &HeaderMap) -> Result<Option<Condition>, Problem> {
-    for_read_with(headers, &|tag| decode_version(tag).ok())
+    for_read_with(headers, &|tag| decode_tagged(tag).ok())
 }
 
 /// Parses the `If-Match` of a read, decoding tags with `version_of`.
@@ -96,7 +96,7 @@ fn bad(header: &HeaderName, detail: &str) -> Problem {
 #[cfg(test)]
 mod tests {
     use actix_web::http::header::HeaderValue;
-    use tombolo_causality::{Incarnation, RegionId, ReplicaId};
+    use tombolo_causality::{Incarnation, RegionId, ReplicaId, StartTags, VersionVector};
     use tombolo_protocol::encode_version;
 
     use super::*;
@@ -104,6 +104,10 @@ mod tests {
     fn version(seq: u64) -> VersionVector {
         let replica = ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1));
         [(replica, seq)].into_iter().collect()
+    }
+
+    fn tagged(vector: VersionVector) -> TaggedVector {
+        TaggedVector { tags: StartTags::without_ids(&vector), vector }
     }
 
     fn parsed(pairs: &[(HeaderName, &str)]) -> Result<Option<Condition>, &'static str> {
@@ -117,7 +121,7 @@ mod tests {
     #[test]
     fn versions_are_read_with_or_without_quotes() {
         let [a, b] = [1, 2].map(|seq| encode_version(&version(seq)).unwrap());
-        let both = Condition::Versions(vec![version(1), version(2)]);
+        let both = Condition::Versions([1, 2].map(version).map(tagged).into());
         assert_eq!(parsed(&[(IF_MATCH, &format!("\"{a}\" , \"{b}\""))]), Ok(Some(both.clone())));
         assert_eq!(parsed(&[(IF_MATCH, &format!("{a},{b}"))]), Ok(Some(both.clone())));
         assert_eq!(parsed(&[(IF_MATCH, &format!(",{a}, ,"),), (IF_MATCH, &b)]), Ok(Some(both)));

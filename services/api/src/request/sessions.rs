@@ -75,13 +75,19 @@ impl SessionCodec {
     }
 
     /// Adds the client's token, unless the region that served the request has added one.
-    pub(crate) fn sign(&self, reply: &mut HttpResponse, client: &ClientContext, region: &Region) {
-        let session = &client.session;
-        let lost = client.lost.len();
+    pub(crate) fn sign(
+        &self,
+        reply: &mut HttpResponse,
+        client: &mut ClientContext,
+        region: &Region,
+    ) {
         let headers = reply.headers_mut();
         if headers.contains_key(&SESSION) {
             return;
         }
+        client.tag_session(region);
+        let session = &client.session;
+        let lost = client.lost.len();
         let (token, dropped) = if session.is_empty() {
             (self.empty.clone(), 0)
         } else {

@@ -202,7 +202,7 @@ impl Api {
         });
         let mut reply = if let Some(mut reply) = preflight {
             // A browser sends a preflight by itself, without a session.
-            self.0.sessions.sign(&mut reply, &request.context, &cx.region);
+            self.0.sessions.sign(&mut reply, &mut request.context, &cx.region);
             reply
         } else {
             self.reply(&mut request).await
@@ -237,7 +237,7 @@ impl Api {
             add_accept_patch(&mut reply);
         }
         guarantees::add_headers(&mut reply, &request.context);
-        self.0.sessions.sign(&mut reply, &request.context, &self.cx().region);
+        self.0.sessions.sign(&mut reply, &mut request.context, &self.cx().region);
         reply
     }
 

@@ -16,6 +16,7 @@ use tombolo_causality::VersionVector;
 use tombolo_replication::access::Scope;
 
 use super::ReadableDocuments;
+use super::sequences::ClientSequences;
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::selection::{DocumentSelection, SMALL_DOCUMENTS, SelectionSlice};
@@ -109,7 +110,7 @@ impl DocumentCounts {
     pub(super) async fn summary(&self, db: &CouchDatabase) -> Result<DatabaseSummary, CouchError> {
         let goal = Arc::clone(db.view().await?.vector());
         let tally = self.count(db, &goal, u64::MAX).await?;
-        let update_seq = db.codec().encode(&tally.shown)?;
+        let update_seq = ClientSequences::new(db).encode(&tally.shown)?;
         Ok(DatabaseSummary { live: tally.live_count(), deleted: tally.deleted_count(), update_seq })
     }
 

@@ -7,6 +7,7 @@ use serde_json::Value;
 use tombolo_datatypes::{RevisionId, RevisionsState, Selector};
 use tombolo_replication::Key;
 
+use super::sequences::ClientSequences;
 use crate::chunk::AnswerChunk;
 use crate::error::CouchError;
 use crate::memory::RequestMemory;
@@ -15,7 +16,7 @@ use crate::render::{self, RenderOptions, StoredRevision};
 use crate::reply::{JsonList, push};
 use crate::selection::SelectionSlice;
 use crate::selector;
-use crate::sequence::{Sequence, SequenceCodec};
+use crate::sequence::Sequence;
 
 const OPENING: &str = "{\"results\":[\n";
 
@@ -45,7 +46,7 @@ pub(super) struct FeedRows {
     pub(super) mode: FeedMode,
     /// The number of rows so far.
     pub(super) count: usize,
-    codec: SequenceCodec,
+    pub(super) sequences: ClientSequences,
     selector: Option<Selector>,
     shows_all_leaves: bool,
     /// The form of `doc`, if rows have one.
@@ -69,7 +70,7 @@ impl FeedRows {
     pub(super) fn new(
         query: &CouchQuery,
         mode: FeedMode,
-        codec: SequenceCodec,
+        sequences: ClientSequences,
         selector: Option<Selector>,
     ) -> Result<Self, CouchError> {
         let shows_all_leaves = match query.text("style") {
@@ -80,7 +81,7 @@ impl FeedRows {
             }
         };
         let document = RenderOptions::of_included_documents(query)?;
-        Ok(Self { mode, count: 0, codec, selector, shows_all_leaves, document })
+        Ok(Self { mode, count: 0, sequences, selector, shows_all_leaves, document })
     }
 
     /// Finds out whether a document has a row.
@@ -202,7 +203,7 @@ impl FeedRows {
 
     pub(super) fn end_row(&self, out: &mut Vec<u8>, sequence: &Sequence) -> Result<(), CouchError> {
         out.extend(b",\"seq\":");
-        push(out, &self.codec.encode(sequence)?);
+        push(out, &self.sequences.encode(sequence)?);
         out.push(b'}');
         if self.mode == FeedMode::Continuous {
             out.push(b'\n');
@@ -219,7 +220,7 @@ impl FeedRows {
         } else {
             "\n],\n".to_owned()
         };
-        let last = self.codec.encode(last)?;
+        let last = self.sequences.encode(last)?;
         Ok(format!("{start}\"last_seq\":\"{last}\",\"pending\":{pending}}}\n"))
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::collection::{btree_set, vec};
 use proptest::prelude::*;
-use tombolo_causality::{Dot, Incarnation, RegionId, ReplicaId};
+use tombolo_causality::{Dot, Incarnation, RegionId, ReplicaId, StartId, StartTag, StartTags};
 use tombolo_replication::TableId;
 
 use super::*;
@@ -139,8 +139,8 @@ impl ModelClient {
                 self.received.extend(writes.map(|(change, key)| (change.dot, key.clone())));
                 page.push_str(head.key.as_str());
             }
-            let text = codec(1, "").encode(step.sequence()).unwrap();
-            self.since = codec(1, "").decode(&text).unwrap();
+            let text = codec(1, "").encode(step.sequence(), &StartTags::new()).unwrap();
+            self.since = codec(1, "").decode(&text).unwrap().0;
             assert_eq!(&self.since, step.sequence());
             if self.since.covers(&region.vector) {
                 if !region.has_quarantine() {
@@ -256,14 +256,25 @@ fn a_sequence_keeps_its_text_and_holds_only_for_its_table_and_prefix() {
     const GOLDEN: &str = "0-AQEBYQEAAAMDAAEAAAEBAQFjjvLQCYJs";
     let mut client = ModelClient::default();
     client.read(&ModelRegion::of("cab"), 1);
-    assert_eq!(codec(1, "").encode(&client.since).unwrap(), GOLDEN);
+    assert_eq!(codec(1, "").encode(&client.since, &StartTags::new()).unwrap(), GOLDEN);
     for (codec, text) in [
         (codec(2, ""), GOLDEN),
         (codec(1, "c"), GOLDEN),
         (codec(1, ""), &GOLDEN[..20]),
         (codec(1, ""), "7"),
     ] {
-        assert_eq!(codec.decode(text), Ok(Sequence::default()));
+        assert_eq!(codec.decode(text), Ok((Sequence::default(), StartTags::new())));
     }
     assert_eq!(codec(1, "").decode("soon").unwrap_err().error, "bad_request");
+}
+
+#[test]
+fn a_sequence_keeps_its_start_ids() {
+    const GOLDEN: &str = "TODO";
+    let mut client = ModelClient::default();
+    client.read(&ModelRegion::of("cab"), 1);
+    let start = Some(StartId::from_random(7));
+    let tags: StartTags = client.since.named().dots().map(|dot| StartTag { dot, start }).collect();
+    assert_eq!(codec(1, "").encode(&client.since, &tags).unwrap(), GOLDEN);
+    assert_eq!(codec(1, "").decode(GOLDEN), Ok((client.since, tags)));
 }

@@ -9,7 +9,8 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
-use tombolo_causality::{ReplicaId, VersionVector};
+use tombolo_causality::{ReplicaId, StartTags, VersionVector};
+use tombolo_protocol::WireTags;
 use tombolo_replication::access::KeyPrefixes;
 use tombolo_replication::{Key, TableId};
 
@@ -17,6 +18,8 @@ use super::{FeedPass, Order, PassPosition, Sequence};
 use crate::error::CouchError;
 
 const FORMAT: u8 = 1;
+/// The format that appends the start ids.
+const WITH_IDS: u8 = 2;
 const CHECKSUM_BYTES: usize = 6;
 
 /// The encoder and decoder for one table and the prefixes that a client reads.
@@ -67,8 +70,12 @@ impl SequenceCodec {
     }
 
     /// Returns text that needs no escaping in JSON or in a URL. Clients show its number as progress.
-    pub(crate) fn encode(&self, sequence: &Sequence) -> Result<String, CouchError> {
-        let mut bytes = to_bytes(sequence).map_err(CouchError::internal)?;
+    pub(crate) fn encode(
+        &self,
+        sequence: &Sequence,
+        tags: &StartTags,
+    ) -> Result<String, CouchError> {
+        let mut bytes = to_bytes(sequence, tags).map_err(CouchError::internal)?;
         let hash = blake3::keyed_hash(&self.checksum_key, &bytes);
         bytes.extend_from_slice(&hash.as_bytes()[..CHECKSUM_BYTES]);
         let progress = Sequence::default().backlog(&sequence.base);
@@ -78,7 +85,7 @@ impl SequenceCodec {
     }
 
     /// Decodes `since`. It fails only if no server could have issued it.
-    pub(crate) fn decode(&self, text: &str) -> Result<Sequence, CouchError> {
+    pub(crate) fn decode(&self, text: &str) -> Result<(Sequence, StartTags), CouchError> {
         let number = text.split_once('-').map_or(text, |(number, _)| number);
         if number.parse::<u64>().is_err() {
             return Err(CouchError::bad_request(
@@ -89,7 +96,7 @@ impl SequenceCodec {
     }
 
     /// Decodes a sequence, if it was issued for this table and these prefixes.
-    pub(crate) fn decode_own(&self, text: &str) -> Option<Sequence> {
+    pub(crate) fn decode_own(&self, text: &str) -> Option<(Sequence, StartTags)> {
         let (_, encoded) = text.split_once('-')?;
         let bytes = URL_SAFE_NO_PAD.decode(encoded).ok()?;
         let (bytes, sum) = bytes.split_last_chunk::<CHECKSUM_BYTES>()?;
@@ -100,24 +107,24 @@ impl SequenceCodec {
     }
 }
 
-fn to_bytes(Sequence { base, pass, is_doubtful }: &Sequence) -> postcard::Result<Vec<u8>> {
+fn to_bytes(sequence: &Sequence, tags: &StartTags) -> postcard::Result<Vec<u8>> {
+    let Sequence { base, pass, is_doubtful } = sequence;
     let none = &VersionVector::new();
     let target = pass.as_ref().map_or(none, |pass| &pass.target);
     let seen = match pass {
         Some(FeedPass { order: Order::Update { seen }, .. }) => seen,
         _ => none,
     };
-    let mut all = base.clone();
-    all.join(target);
-    all.join(seen);
+    let all = sequence.named();
+    let tags = WireTags::new(tags, &all);
     let vectors = all.iter().map(|(replica, _)| ReplicaV1 {
         replica,
         base: base.get(&replica),
         target: target.get(&replica),
         seen: seen.get(&replica),
     });
-    postcard::to_stdvec(&SequenceV1 {
-        format: FORMAT,
+    let wire = SequenceV1 {
+        format: if tags.has_id() { WITH_IDS } else { FORMAT },
         vectors: vectors.collect(),
         is_doubtful: *is_doubtful,
         pass: pass.as_ref().map(|pass| PassV1 {
@@ -126,12 +133,14 @@ fn to_bytes(Sequence { base, pass, is_doubtful }: &Sequence) -> postcard::Result
             passed: pass.passed,
             cursor: pass.cursor.as_ref().map(|place| (place.rank, place.key.as_str())),
         }),
-    })
+    };
+    if tags.has_id() { postcard::to_stdvec(&(wire, tags)) } else { postcard::to_stdvec(&wire) }
 }
 
-fn from_bytes(bytes: &[u8]) -> Option<Sequence> {
-    let SequenceV1 { format, vectors, is_doubtful, pass } = postcard::from_bytes(bytes).ok()?;
-    if format != FORMAT || vectors.len() > tombolo_replication::Streams::REPLICAS_MAX {
+fn from_bytes(bytes: &[u8]) -> Option<(Sequence, StartTags)> {
+    let (SequenceV1 { format, vectors, is_doubtful, pass }, rest) =
+        postcard::take_from_bytes(bytes).ok()?;
+    if vectors.len() > tombolo_replication::Streams::REPLICAS_MAX {
         return None;
     }
     let base = vectors.iter().map(|row| (row.replica, row.base)).collect();
@@ -146,7 +155,16 @@ fn from_bytes(bytes: &[u8]) -> Option<Sequence> {
             .and_then(|(rank, key)| Some(PassPosition { rank, key: Key::new(key).ok()? })),
         passed: pass.passed,
     });
-    Some(Sequence { base, pass, is_doubtful })
+    let sequence = Sequence { base, pass, is_doubtful };
+    let tags = match format {
+        FORMAT => StartTags::without_ids(&sequence.named()),
+        WITH_IDS => {
+            let tags = postcard::from_bytes(rest).ok().filter(WireTags::has_id)?;
+            tags.decode(&sequence.named()).ok()?
+        }
+        _ => return None,
+    };
+    Some((sequence, tags))
 }
 
 /// Decodes `bytes` as text and as the content of a forged sequence. Panics unless the result round-trips.
@@ -154,7 +172,8 @@ pub(crate) fn fuzz(bytes: &[u8]) {
     let codec = SequenceCodec { checksum_key: [0; blake3::KEY_LEN] };
     let decoded = codec.decode(&String::from_utf8_lossy(bytes)).ok();
     let forged = from_bytes(bytes);
-    for sequence in [decoded, forged].into_iter().flatten() {
-        assert_eq!(codec.encode(&sequence).and_then(|text| codec.decode(&text)), Ok(sequence));
+    for (sequence, tags) in [decoded, forged].into_iter().flatten() {
+        let text = codec.encode(&sequence, &tags);
+        assert_eq!(text.and_then(|text| codec.decode(&text)), Ok((sequence, tags)));
     }
 }

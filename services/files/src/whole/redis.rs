@@ -217,7 +217,7 @@ impl RedisPart {
         if draft.deadline() != deadline {
             draft.set_deadline(deadline);
         }
-        let condition = version.map(|version| Condition::Versions(vec![version]));
+        let condition = version.map(Condition::version);
         let operation = draft.into_operation();
         Ok(operation.map_or(LineWrite::Needless, |edit| LineWrite::One(edit, condition)))
     }

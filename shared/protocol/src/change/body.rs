@@ -1,6 +1,6 @@
 //! This module encodes each kind of change body.
 
-use tombolo_causality::Dot;
+use tombolo_causality::{Dot, StartId};
 use tombolo_replication::{Body, ExpiryTimes, ItemKey, TableId};
 
 use super::items::{decode_items, decode_key, encode_items};
@@ -67,6 +67,9 @@ pub(super) fn encode(
             (body_kind::DELETE_FUNCTION, append("function", Vec::new(), &name.as_str())?)
         }
         Body::Upgrade(protocol) => (body_kind::UPGRADE, vec![*protocol]),
+        Body::Start { id, number } => {
+            (body_kind::START, append("start", Vec::new(), &(id.0, number))?)
+        }
         Body::Collect(horizon, times) if times.announced_ms > 0 => {
             let wire = (replicas.vector(horizon)?, times.announced_ms, times.expired_ms);
             (body_kind::COLLECT_EXPIRED, append("cut", Vec::new(), &wire)?)
@@ -136,6 +139,10 @@ pub(super) fn decode(
             decode_function_name(decode_exact("function", bytes)?).map(Body::DeleteFunction)
         }
         body_kind::UPGRADE => Ok(Body::Upgrade(decode_exact("protocol", bytes)?)),
+        body_kind::START => {
+            let (id, number) = decode_exact("start", bytes)?;
+            Ok(Body::Start { id: StartId(id), number })
+        }
         body_kind::COLLECT => {
             let horizon: Vec<WireDot> = decode_exact("cut", bytes)?;
             Ok(Body::Collect(replicas.vector(&horizon)?, ExpiryTimes::default()))

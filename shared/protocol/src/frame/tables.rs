@@ -94,7 +94,8 @@ pub(super) fn encode(request: &TableRequest) -> Result<TableRequestV1, EncodeErr
         Condition::Present => Ok(ConditionV1::Present),
         Condition::Versions(versions) => {
             at_most(WHAT, versions.len(), VERSIONS_MAX)?;
-            let versions: Result<_, EncodeError> = versions.iter().map(encode_vector).collect();
+            let versions: Result<_, EncodeError> =
+                versions.iter().map(|it| encode_vector(&it.vector)).collect();
             Ok(ConditionV1::Versions(versions?))
         }
     });
@@ -113,7 +114,7 @@ pub(super) fn decode(
         Some(ConditionV1::Versions(versions)) => {
             at_most(WHAT, versions.len(), VERSIONS_MAX)?;
             let versions: Result<_, DecodeError> =
-                versions.into_iter().map(decode_vector).collect();
+                versions.into_iter().map(|it| decode_vector(it).map(Into::into)).collect();
             Some(Condition::Versions(versions?))
         }
     };
@@ -137,7 +138,7 @@ mod tests {
         let request = |n: u64| TableRequest {
             name: "users".to_owned(),
             action: TableAction::Drop,
-            condition: Some(Condition::Versions(versions(n).collect())),
+            condition: Some(Condition::Versions(versions(n).map(Into::into).collect())),
             idempotency: None,
         };
         let full = request(16);

@@ -1,7 +1,7 @@
 //! This module encodes the writes of a forwarded request: their operations, conditions and options.
 
 use serde::{Deserialize, Serialize};
-use tombolo_causality::Dot;
+use tombolo_causality::{Dot, TaggedVector};
 use tombolo_datatypes::{Element, Operation, SettleAction, Settlement, TextEdit, TextOperation};
 use tombolo_replication::SpanContext;
 use tombolo_replication::idempotency::{
@@ -17,7 +17,7 @@ use crate::rules::at_most;
 use crate::types::{decode_element, decode_json, decode_path};
 use crate::vector::{VectorV1, decode_vector, encode_vector};
 use crate::wire::raw;
-use crate::{DecodeError, EncodeError};
+use crate::{DecodeError, EncodeError, WireTags};
 
 const WRITES: &str = "writes of a request";
 
@@ -41,6 +41,7 @@ pub(super) enum ConditionV1 {
     Absent,
     Present,
     Versions(Vec<VectorV1>),
+    TaggedVersions(Vec<(VectorV1, WireTags)>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -139,8 +140,15 @@ pub(super) fn encode_condition(
     let encode = |condition: &Condition| match condition {
         Condition::Absent => Ok(ConditionV1::Absent),
         Condition::Present => Ok(ConditionV1::Present),
+        Condition::Versions(versions) if versions.iter().all(|it| it.tags.is_empty()) => {
+            collect_exact(versions.iter().map(|it| encode_vector(&it.vector)))
+                .map(ConditionV1::Versions)
+        }
         Condition::Versions(versions) => {
-            collect_exact(versions.iter().map(encode_vector)).map(ConditionV1::Versions)
+            let tagged = versions.iter().map(|TaggedVector { vector, tags }| {
+                Ok((encode_vector(vector)?, WireTags::new(tags, vector)))
+            });
+            collect_exact(tagged).map(ConditionV1::TaggedVersions)
         }
     };
     condition.map(encode).transpose()
@@ -153,7 +161,15 @@ pub(super) fn decode_condition(
         ConditionV1::Absent => Ok(Condition::Absent),
         ConditionV1::Present => Ok(Condition::Present),
         ConditionV1::Versions(versions) => {
-            collect_exact(versions.into_iter().map(decode_vector)).map(Condition::Versions)
+            let untagged = versions.into_iter().map(|it| decode_vector(it).map(TaggedVector::from));
+            collect_exact(untagged).map(Condition::Versions)
+        }
+        ConditionV1::TaggedVersions(versions) => {
+            let tagged = versions.into_iter().map(|(vector, tags)| {
+                let vector = decode_vector(vector)?;
+                Ok(TaggedVector { tags: tags.decode(&vector)?, vector })
+            });
+            collect_exact(tagged).map(Condition::Versions)
         }
     };
     wire.map(decode).transpose()

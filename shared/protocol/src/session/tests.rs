@@ -22,6 +22,12 @@ fn encode(session: &Session) -> SessionToken {
     encode_session(&key(), session, || unreachable!("it has room")).unwrap()
 }
 
+/// Returns `session` as a token without ids gives it.
+fn decoded(mut session: Session) -> Session {
+    session.set_tags(StartTags::without_ids(&session.seen()));
+    session
+}
+
 fn vectors() -> impl Strategy<Value = VersionVector> {
     vec((0..6_u64, any::<u64>()), 0..6)
         .prop_map(|entries| entries.into_iter().map(|(nth, seq)| (replica(nth), seq)).collect())
@@ -34,7 +40,7 @@ proptest! {
         let token = encode(&session);
         prop_assert_eq!(token.dropped, 0);
         prop_assert!(token.text.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_".contains(&b)));
-        prop_assert_eq!(decode_session(&key(), token.text.as_bytes()), Ok(session));
+        prop_assert_eq!(decode_session(&key(), token.text.as_bytes()), Ok(decoded(session)));
     }
 
     #[test]
@@ -101,7 +107,7 @@ fn an_oversized_session_first_folds_writes_into_reads() {
     let token = encode(&session);
     assert!(token.text.len() <= TOKEN_BYTES_MAX && token.dropped == 0);
     let merged = Session::from_parts(VersionVector::new(), upto(38, max));
-    assert_eq!(decode_session(&key(), token.text.as_bytes()), Ok(merged));
+    assert_eq!(decode_session(&key(), token.text.as_bytes()), Ok(decoded(merged)));
 }
 
 #[test]
@@ -112,7 +118,7 @@ fn an_oversized_session_omits_changes_held_everywhere() {
     assert_eq!(token.dropped, 0);
     let left = [(replica(3), 6)].into_iter().collect();
     let left = Session::from_parts(VersionVector::new(), left);
-    assert_eq!(decode_session(&key(), token.text.as_bytes()), Ok(left));
+    assert_eq!(decode_session(&key(), token.text.as_bytes()), Ok(decoded(left)));
 }
 
 #[test]

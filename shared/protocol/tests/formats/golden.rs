@@ -16,6 +16,7 @@ mod listeners;
 mod pages;
 mod protocol_4;
 mod protocol_5;
+mod protocol_6;
 mod redis;
 mod relative;
 mod requests;
@@ -31,7 +32,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
-use tombolo_causality::{Dot, Session};
+use tombolo_causality::{Dot, Session, StartTags};
 use tombolo_protocol::{
     FRAME_HEADER_BYTES, ForwardedRequest, ForwardedResponse, Frame, FrameAssembler, FrameHeader,
     JournalFrame, JournalFrameBuilder, JournalRecord, Probe, ProbeReply, RowReplicas, ScanCursor,
@@ -360,7 +361,8 @@ fn cursors() {
 fn session_tokens() {
     let key = SessionKey::derive("prod", "secret");
     let written = [(changes::us(), 300)].into_iter().collect();
-    let session = Session::from_parts(written, changes::vector());
+    let mut session = Session::from_parts(written, changes::vector());
+    session.set_tags(StartTags::without_ids(&session.seen()));
     let token = encode_session(&key, &session, || unreachable!("it has room")).unwrap();
     let text = golden("session", token.text.as_bytes());
     assert_eq!(decode_session(&key, &text), Ok(session));
@@ -423,7 +425,7 @@ fn every_golden_file_is_checked() {
     ]);
     let names = names.chain(requests::requests().into_iter().map(|(name, _)| name));
     let names = names.chain(requests::responses().into_iter().map(|(name, _)| name));
-    let names = names.chain([listeners::NAME]).chain(tunnels::NAMES);
+    let names = names.chain([listeners::NAME]).chain(tunnels::NAMES).chain(protocol_6::NAMES);
     let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES).chain(texts::NAMES);
     let names = names.chain(pages::NAMES).chain(redis::NAMES).chain(relative::NAMES);
     let names: BTreeSet<_> = names.map(|name| format!("{name}.hex")).collect();

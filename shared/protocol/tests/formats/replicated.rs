@@ -260,7 +260,7 @@ fn the_recorded_siblings_of_a_transaction_leave_room_for_its_keys() {
     let (first, _) = put(1, "1", None, &[]);
     let long = "1".repeat(500);
     let (second, _) = put(2, &long, None, &first);
-    let stale = Condition::Versions(vec![first[0].context().clone()]);
+    let stale = Condition::version(first[0].context().clone());
     let (_, change) = put(3, &long, Some(stale), &second);
     let bytes = seal(change).unwrap().bytes.len();
     assert!(bytes <= limits.without_large_items().change_bytes_max, "{bytes}");

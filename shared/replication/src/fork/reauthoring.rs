@@ -113,8 +113,10 @@ impl Reauthorer {
                 Body::Stub(Vec::new())
             }
             // The other regions have agreed on their horizon and protocol without this change.
-            // An announcement concerns states that stay behind in the old directory.
-            Body::Collect(..) | Body::Upgrade(_) | Body::Announce(_) => Body::Stub(Vec::new()),
+            // An announcement concerns states that stay behind in the old directory. The new stream has one start.
+            Body::Collect(..) | Body::Upgrade(_) | Body::Announce(_) | Body::Start { .. } => {
+                Body::Stub(Vec::new())
+            }
             Body::Stub(tables) => Body::Stub(tables.clone()),
         };
         let mut deps = self.vector(&change.deps);

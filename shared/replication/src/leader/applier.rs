@@ -10,7 +10,7 @@ use super::{AppliedChange, ApplyError};
 use crate::tentative::{self, Fate, TentativeItem, VoidWrite};
 use crate::{
     AgreedHorizon, Body, Catalog, Change, Consistency, Exceptions, ItemDelta, ItemKey, Membership,
-    QuarantineReason, Streams, TableDefinition, TableId,
+    QuarantineReason, StartRecord, Streams, TableDefinition, TableId,
 };
 
 /// A region's applied vector, clock, catalog and quarantine.
@@ -130,6 +130,9 @@ impl Applier {
                 self.collect(AgreedHorizon { horizon: horizon.clone(), by: dot, times: *times });
             }
             (None, Body::Upgrade(protocol)) => Arc::make_mut(&mut self.catalog).upgrade(*protocol),
+            (None, Body::Start { id, number }) => {
+                self.record_start(StartRecord { dot, id: *id, number: *number });
+            }
             (None, Body::Announce(_) | Body::Stub(_)) => {}
         }
         self.learn(change);
@@ -175,6 +178,7 @@ impl Applier {
             | Body::Members(_)
             | Body::Spaces(_)
             | Body::Upgrade(_)
+            | Body::Start { .. }
             | Body::Announce(_)
             | Body::Stub(_) => None,
         }
@@ -279,6 +283,10 @@ impl Applier {
 
     pub(super) fn update_members(&mut self, members: &Membership) {
         Arc::make_mut(&mut self.catalog).update_members(members.clone());
+    }
+
+    pub(super) fn record_start(&mut self, record: StartRecord) {
+        Arc::make_mut(&mut self.catalog).record_start(record);
     }
 
     /// Returns the collection horizon.

@@ -4,19 +4,28 @@ use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
 use tombolo_resolvers::ResolverKind;
 
-use super::{Condition, WriteRefusal};
+use super::{Condition, Leader, WriteRefusal};
 use crate::Reign;
 
 /// A predicate that recognizes the item's current version.
 pub(super) type IsPresent<'a> = &'a dyn Fn(&VersionVector) -> bool;
 
-impl Condition {
-    /// Drops the versions that may name a void write to the item with `state`. They match under no resolver.
-    pub(super) fn without_void_versions(mut self, reign: &Reign, state: &ItemState) -> Self {
-        if let Self::Versions(versions) = &mut self {
-            versions.retain(|version| !reign.may_name_void_write(version, state));
+impl Leader {
+    /// Drops the versions that may name a void write to the item with `state`, and those that name a lost write. They
+    /// match under no resolver.
+    pub(super) fn without_undone_versions(
+        &self,
+        mut condition: Condition,
+        reign: &Reign,
+        state: &ItemState,
+    ) -> Condition {
+        if let Condition::Versions(versions) = &mut condition {
+            versions.retain(|version| {
+                !reign.may_name_void_write(&version.vector, state)
+                    && !self.catalog().starts().has_lost(&version.tags, self.applied())
+            });
         }
-        self
+        condition
     }
 }
 
@@ -38,11 +47,13 @@ pub(super) fn check(
         {
             let mut replaced = VersionVector::new();
             for version in &versions {
-                replaced.join(version);
+                replaced.join(&version.vector);
             }
             Ok(Some(replaced))
         }
-        Some(Condition::Versions(versions)) if existed && versions.iter().any(is_present) => {
+        Some(Condition::Versions(versions))
+            if existed && versions.iter().any(|it| is_present(&it.vector)) =>
+        {
             Ok(Some(context.clone()))
         }
         Some(_) => Err(WriteRefusal::VersionMismatch),
@@ -74,8 +85,9 @@ mod tests {
 
     #[test]
     fn one_of_the_versions_must_be_the_present_one() {
-        let of =
-            |versions: &[u64]| Condition::Versions(versions.iter().map(|seq| upto(*seq)).collect());
+        let of = |versions: &[u64]| {
+            Condition::Versions(versions.iter().map(|seq| upto(*seq).into()).collect())
+        };
         let lww = ResolverKind::LastWriteWins;
         assert_eq!(checked(of(&[5]), lww, true), Some(5));
         assert_eq!(checked(of(&[4, 5]), lww, true), Some(5));
@@ -86,7 +98,7 @@ mod tests {
 
     #[test]
     fn a_stale_version_selects_the_siblings_to_replace() {
-        let stale = Condition::Versions(vec![upto(3), upto(4)]);
+        let stale = Condition::Versions(vec![upto(3).into(), upto(4).into()]);
         assert_eq!(checked(stale.clone(), ResolverKind::Siblings, true), Some(4));
         assert_eq!(checked(stale, ResolverKind::Siblings, false), Some(4));
         // An empty list matches no version.

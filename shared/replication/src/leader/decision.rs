@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use smallvec::SmallVec;
-use tombolo_causality::{Dot, VersionVector};
+use tombolo_causality::{Dot, TaggedVector, VersionVector};
 use tombolo_datatypes::{DataType, ItemState, Operation, OperationError};
 use tombolo_resolvers::{ResolverKind, VisibleItem};
 
@@ -85,15 +85,20 @@ pub enum Condition {
     /// The item has a visible value.
     Present,
     /// The item has one of these versions. A `siblings` or `custom` table accepts any version, and the write
-    /// replaces the values that it covers. No table accepts the version of a void write.
-    Versions(Vec<VersionVector>),
+    /// replaces the values that it covers. No table accepts the version of a void or a lost write.
+    Versions(Vec<TaggedVector>),
 }
 
 impl Condition {
+    /// Returns the condition that the item still has `version`, which the running region has read.
+    pub fn version(version: VersionVector) -> Self {
+        Self::Versions(vec![version.into()])
+    }
+
     /// The changes that its versions name. A region waits for them before it checks.
     pub fn named(&self) -> Option<VersionVector> {
         let Self::Versions(versions) = self else { return None };
-        Some(versions.iter().flat_map(VersionVector::iter).collect())
+        Some(versions.iter().flat_map(|version| version.vector.iter()).collect())
     }
 }
 

@@ -64,7 +64,8 @@ impl Leader {
         // A deleted item can still have conflicts, and settling them may be conditional on its version.
         let has_version =
             existed || settlement.is_some() && matches!(condition, Some(Condition::Versions(_)));
-        let condition = condition.map(|named| named.without_void_versions(&table.reign, &state));
+        let condition =
+            condition.map(|named| self.without_undone_versions(named, &table.reign, &state));
         let is_present = |version: &_| state.has_version(version, horizon);
         let present = (state.context(), &is_present as condition::IsPresent<'_>);
         let version = condition::check(condition, shape.resolver, present, has_version)?;

@@ -177,7 +177,7 @@ fn a_write_that_leaves_siblings_returns_them_all() {
     let table = TableId(defined.dot);
     let first = a.decide(1, command(table, "k", put("0")), &[None]).unwrap();
     let on = |value, version: &VersionVector| {
-        let condition = Some(Condition::Versions(vec![version.clone()]));
+        let condition = Some(Condition::version(version.clone()));
         ItemCommand { condition, ..command(table, "k", put(value)) }
     };
     let second = a

@@ -97,7 +97,8 @@ impl Leader {
         let reign = &self.catalog().by_id(&item.table).ok_or(WriteRefusal::NoSuchTable)?.reign;
         let horizon = self.catalog().horizon_in(&item.table);
         let checked = self.unwritten(item, state, clock_ms, Effect::Checked)?;
-        let condition = condition.map(|named| named.without_void_versions(reign, &checked.state));
+        let condition =
+            condition.map(|named| self.without_undone_versions(named, reign, &checked.state));
         let is_present = |version: &_| checked.state.has_version(version, horizon);
         let present = (checked.state.context(), &is_present as condition::IsPresent<'_>);
         // A write among siblings accepts any version. A check must compare it.

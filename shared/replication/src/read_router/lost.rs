@@ -1,8 +1,10 @@
 //! The router stops requiring changes that a session has seen but no region has any more.
 //!
-//! Only an ended incarnation can lose changes: its region has a new incarnation, or all members have applied
-//! its removal. Its stream ends at the highest sequence that any member has. An unreachable member may have
-//! more, so no change counts as lost until all are reachable.
+//! An incarnation has ended once its region has a new one, or all members have applied its removal. Its stream then
+//! ends at the highest sequence that any member has. An unreachable member may have more, so no change counts as lost
+//! until all are reachable.
+//!
+//! A running incarnation has lost changes if its disk was put back. Its own [`Report`] shows that.
 
 use std::collections::BTreeMap;
 
@@ -24,13 +26,52 @@ pub struct RoutingContext<'a> {
     pub peers: Vec<ReadCandidate>,
 }
 
+/// The changes that a region had applied at some moment after a request began.
+#[derive(Clone, Debug)]
+pub struct Report {
+    /// The replica that the region runs as.
+    pub replica: ReplicaId,
+    /// Its changes.
+    pub vector: VersionVector,
+}
+
 impl ReadRouter {
     /// Drops lost changes from the requirement. Returns true if there were any.
     ///
     /// Call this when no region is known to have the required changes. Delayed changes arrive during the
     /// preceding wait.
     pub fn waive_lost(&mut self, context: &RoutingContext<'_>) -> bool {
-        self.waive(context.lost_streams(&self.required))
+        self.waive_as_lost(context.lost_streams(&self.required))
+    }
+
+    /// Drops the required changes that their authors do not have. Returns true if there were any.
+    ///
+    /// No region is the author of an agreed change, so that takes the reports of all `members`.
+    pub fn waive_unwritten(&mut self, reports: &[Report], members: &Membership) -> bool {
+        let has_reported = |region| reports.iter().any(|report| report.replica.region == region);
+        let has_all = members.members().iter().all(|member| has_reported(member.region));
+        let lost = self.required.iter().filter_map(|(replica, seq)| {
+            let last_seq = reports.iter().map(|report| report.vector.get(&replica)).max()?;
+            let is_last = reports.iter().any(|report| report.replica == replica)
+                || replica.is_agreed() && has_all;
+            (is_last && seq > last_seq).then_some((replica, last_seq))
+        });
+        self.waive_as_lost(lost.collect_few())
+    }
+
+    /// Returns the streams of which `visible` lacks required changes.
+    pub fn missing(&self, visible: &VersionVector) -> Vec<ReplicaId> {
+        self.required.dots().filter(|dot| !visible.contains(dot)).map(|dot| dot.replica).collect()
+    }
+
+    /// Returns the last sequence that exists of each stream with lost changes.
+    pub fn lost_seqs(&self) -> &BTreeMap<ReplicaId, u64> {
+        &self.lost_seqs
+    }
+
+    fn waive_as_lost(&mut self, last_seqs: BTreeMap<ReplicaId, u64>) -> bool {
+        self.lost_seqs.extend(&last_seqs);
+        self.waive(last_seqs)
     }
 }
 
@@ -75,7 +116,7 @@ impl RoutingContext<'_> {
 
 #[cfg(test)]
 mod tests {
-    use tombolo_causality::Dot;
+    use tombolo_causality::{Dot, Partition};
 
     use super::*;
     use crate::fixtures::replica_id;
@@ -168,6 +209,33 @@ mod tests {
         assert!(!waives(replica_id("a", 1), vec![b.clone()]));
         // Its addition may not have arrived here.
         assert!(!waives(replica_id("d", 1), vec![b, c]));
+    }
+
+    #[test]
+    fn a_change_that_its_running_author_lacks_is_lost() {
+        let author = replica_id("a", 1);
+        let lost = |replica, seq| {
+            let mut router = router(&[(author, 9)]);
+            let report = Report { replica, vector: vector(&[(author, seq)]) };
+            router.waive_unwritten(&[report], &members());
+            router.lost_seqs().get(&author).copied()
+        };
+        assert_eq!([lost(author, 6), lost(author, 9)], [Some(6), None]);
+        // Another region may still have the change.
+        assert_eq!([lost(replica_id("a", 2), 6), lost(replica_id("b", 1), 6)], [None, None]);
+    }
+
+    #[test]
+    fn an_agreed_change_is_lost_if_all_members_lack_it() {
+        let agreed = ReplicaId { partition: Partition::AGREED, ..replica_id("a", 1) };
+        let reports = [("a", 3), ("b", 4), ("c", 2)].map(|(name, seq)| Report {
+            replica: replica_id(name, 1),
+            vector: vector(&[(agreed, seq)]),
+        });
+        let mut router = router(&[(agreed, 5)]);
+        assert!(!router.waive_unwritten(&reports[..2], &members()));
+        assert!(router.waive_unwritten(&reports, &members()));
+        assert_eq!(router.lost_seqs(), &[(agreed, 4)].into());
     }
 
     #[test]

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use tokio::task::yield_now;
 use tombolo_actors::RequestError;
 use tombolo_actors::host::reads::{fetch_items, read_head};
-use tombolo_causality::VersionVector;
+use tombolo_causality::TaggedVector;
 use tombolo_datatypes::Operation;
 use tombolo_memory::{Purpose, Reservation, SMALL_BYTES};
 use tombolo_replication::leader::{Condition, ItemCommand};
@@ -46,7 +46,7 @@ impl ClientCall<'_> {
                 // Decoding a large row may have taken long, so let this worker's other tasks run.
                 yield_now().await;
             }
-            if versions.iter().any(|version| version.descends(&head.context)) {
+            if versions.iter().any(|version| version.vector.descends(&head.context)) {
                 continue;
             }
             if bytes > SMALL_BYTES && bytes + head.memory_bytes > bytes_max {
@@ -66,7 +66,7 @@ impl ClientCall<'_> {
 }
 
 /// Lists the entries that may leave siblings, each with its place in the leader's order and its versions.
-fn versioned_puts(tables: &[TableEntries]) -> Vec<(usize, &ItemCommand, &[VersionVector])> {
+fn versioned_puts(tables: &[TableEntries]) -> Vec<(usize, &ItemCommand, &[TaggedVector])> {
     let mut puts = Vec::new();
     let mut place = 0;
     for entries in tables {

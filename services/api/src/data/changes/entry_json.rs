@@ -3,13 +3,13 @@
 //! The position comes first and is written apart, so that streams can share the rest.
 
 use tombolo_datatypes::WriteId;
-use tombolo_protocol::encode_version;
 use tombolo_region::Region;
 use tombolo_replication::TableName;
 use tombolo_replication::request::{Item, ItemValue};
 
 use crate::data::form::Form;
 use crate::data::item_json;
+use crate::data::versions::VersionEncoder;
 use crate::http::long_body::JsonBody;
 use crate::http::rfc3339;
 use crate::problem::Problem;
@@ -66,7 +66,7 @@ pub(super) fn finish(
         out,
         item,
         Form::of_item(region, item),
-        &encode_version(&item.version)?,
+        &VersionEncoder::local(region).encode(&item.version)?,
     );
     Ok(())
 }

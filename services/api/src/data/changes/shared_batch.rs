@@ -7,10 +7,11 @@ use std::sync::Arc;
 
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::WriteId;
-use tombolo_protocol::encode_version;
+use tombolo_region::Region;
 use tombolo_replication::feed::{BatchBuilder, FeedBatch, FeedChange, FeedFilter};
 
 use super::shared_entry::SharedEntry;
+use crate::data::versions::VersionEncoder;
 use crate::problem::Problem;
 
 #[derive(Debug)]
@@ -32,8 +33,13 @@ pub(super) struct SharedChange {
 }
 
 impl SharedBatch {
-    pub(super) fn new(FeedBatch { start, changes, next }: FeedBatch) -> Result<Arc<Self>, Problem> {
-        let changes = changes.into_iter().map(SharedChange::new).collect::<Result<_, _>>()?;
+    pub(super) fn new(
+        region: &Region,
+        FeedBatch { start, changes, next }: FeedBatch,
+    ) -> Result<Arc<Self>, Problem> {
+        let versions = VersionEncoder::local(region);
+        let changes = changes.into_iter().map(|change| SharedChange::new(change, &versions));
+        let changes = changes.collect::<Result<_, _>>()?;
         Ok(Arc::new(Self { start, changes, next }))
     }
 
@@ -74,9 +80,9 @@ impl SharedBatch {
 }
 
 impl SharedChange {
-    fn new(change: FeedChange) -> Result<Self, Problem> {
-        let before = encode_version(&change.before)?;
-        let after = encode_version(&change.after())?;
+    fn new(change: FeedChange, versions: &VersionEncoder) -> Result<Self, Problem> {
+        let before = versions.encode(&change.before)?;
+        let after = versions.encode(&change.after())?;
         let entries = change.changed.into_iter().map(SharedEntry::new);
         Ok(Self {
             written: change.written,

@@ -19,7 +19,6 @@ use tokio::sync::watch;
 use tokio::task::yield_now;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 use tombolo_causality::VersionVector;
-use tombolo_protocol::encode_version;
 use tombolo_region::{
     ConsumerPermit, FeedSelection, Region, SubmitError, Subscription, find_table,
 };
@@ -29,6 +28,7 @@ use super::shared_batch::SharedBatch;
 use super::shared_entry::RenderedEntry;
 use super::tail::{BATCH_ENTRIES, NextChanges, TailReader};
 use super::{FeedStreams, entry_json};
+use crate::data::versions::VersionEncoder;
 use crate::problem::Problem;
 use crate::request::guard::set_farewell;
 
@@ -73,7 +73,7 @@ impl EventStream {
         mut selection: Option<FeedSelection>,
         streams: &FeedStreams,
     ) -> Result<Self, Problem> {
-        let first = SharedBatch::new(first)?;
+        let first = SharedBatch::new(&region, first)?;
         // A stream that a costly filter has ended resumes at that change, and must get the error as a status.
         if let (Some(selection), Some(change)) = (&mut selection, first.changes.first()) {
             for entry in &change.entries {
@@ -143,9 +143,10 @@ impl EventStream {
                 NextChanges::Nothing => self.wait().await?,
                 NextChanges::Journal => {
                     self.check()?;
-                    let since = Since::After(self.position.clone());
+                    let since = Since::After(self.position.clone().into());
                     let batch = self.region.feed().read(since, &self.filter, BATCH_ENTRIES).await?;
-                    self.sending = Some(Sending::new(SharedBatch::new(batch)?, false));
+                    self.sending =
+                        Some(Sending::new(SharedBatch::new(&self.region, batch)?, false));
                 }
             }
         }
@@ -178,7 +179,7 @@ impl EventStream {
                 }
             }
             if builder.has_repeats() {
-                return Ok(Sending::new(SharedBatch::new(builder.finish())?, false));
+                return Ok(Sending::new(SharedBatch::new(&self.region, builder.finish())?, false));
             }
             self.distinct_until.clone_from(builder.position());
         }
@@ -266,7 +267,7 @@ impl EventStream {
 
     /// Adds a comment with the position, which also advances past the changes that the filter leaves out.
     fn add_keep_alive(&mut self) -> Result<(), Problem> {
-        let position = encode_version(&self.position)?;
+        let position = VersionEncoder::local(&self.region).encode(&self.position)?;
         self.chunk.extend_from_slice(format!(": keep-alive\nid: {position}\n\n").as_bytes());
         Ok(())
     }

@@ -167,7 +167,7 @@ async fn advance(region: &Region, recent: &watch::Sender<Recent>) -> Result<(), 
     region.feed().await_changes(&end).await?;
     let began = Instant::now();
     let known = Arc::clone(region.data().view().vector());
-    let batch = SharedBatch::new(region.feed().read_tail(end, BATCH_ENTRIES).await?)?;
+    let batch = SharedBatch::new(region, region.feed().read_tail(end, BATCH_ENTRIES).await?)?;
     let is_newest = batch.next.descends(&known);
     recent.send_modify(|recent| recent.push(batch));
     if is_newest {

@@ -6,7 +6,6 @@
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use tombolo_datatypes::{Operation, SettleAction, Settlement};
-use tombolo_protocol::encode_version;
 use tombolo_region::host::permits::run_blocking;
 use tombolo_region::host::reads::read_item;
 use tombolo_replication::access::Grants;
@@ -17,6 +16,7 @@ use tombolo_replication::{ConflictId, ItemKey, Key};
 use super::conflict_body;
 use super::page::{self, FoundConflict};
 use crate::data::items;
+use crate::data::versions::VersionEncoder;
 use crate::http::reply::{with_etag, with_region_scope};
 use crate::http::route::Variable;
 use crate::problem::Problem;
@@ -67,7 +67,8 @@ pub(crate) async fn settle(
             .await?
     };
     drop(client);
-    let reply = items::acknowledge(cx, request, &written, answer(cx, &written)?);
+    let versions = VersionEncoder::new(&cx.region, &request.context);
+    let reply = items::acknowledge(cx, request, &written, answer(cx, &versions, &written)?);
     Ok(if is_conditional { with_region_scope(reply) } else { reply })
 }
 
@@ -99,7 +100,11 @@ async fn find(
     found.ok_or(Problem::NoSuchConflict)
 }
 
-fn answer(cx: &ApiContext, written: &Written) -> Result<HttpResponse, Problem> {
+fn answer(
+    cx: &ApiContext,
+    versions: &VersionEncoder,
+    written: &Written,
+) -> Result<HttpResponse, Problem> {
     let [WrittenItem { item, settled: Some(record), .. }] = written.items.as_slice() else {
         return Err(Problem::NoSuchConflict);
     };
@@ -108,5 +113,5 @@ fn answer(cx: &ApiContext, written: &Written) -> Result<HttpResponse, Problem> {
     let table = view.catalog().by_id(&item.id.table).ok_or(Problem::NoSuchConflict)?;
     let record = conflict_body(table, item.id.key.as_str(), record);
     let reply = cx.responses.serialize(StatusCode::OK, &record);
-    Ok(with_etag(reply, &encode_version(&item.version)?))
+    Ok(with_etag(reply, &versions.encode(&item.version)?))
 }

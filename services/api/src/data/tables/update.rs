@@ -52,7 +52,9 @@ fn unchanged(table: Option<&TableDefinition>, client_condition: Option<&Conditio
     let version = table.map(TableDefinition::version).filter(|version| match client_condition {
         None | Some(Condition::Present) => true,
         Some(Condition::Absent) => false,
-        Some(Condition::Versions(versions)) => versions.contains(version),
+        Some(Condition::Versions(versions)) => {
+            versions.iter().any(|named| named.vector == *version)
+        }
     });
-    Condition::Versions(version.into_iter().collect())
+    Condition::Versions(version.into_iter().map(Into::into).collect())
 }

@@ -251,7 +251,7 @@ impl Importer<'_, '_> {
         let operation = Operation::Put(values[0].clone());
         let mut write = ItemWrite { table, key, operation, condition: None, ttl };
         let first = self.client().write(from_ref(&write), &options).await?;
-        write.condition = Some(Condition::Versions(vec![first.items[0].item.version.clone()]));
+        write.condition = Some(Condition::version(first.items[0].item.version.clone()));
         for value in values {
             write.operation = Operation::Put(value);
             self.client().write(from_ref(&write), &options).await?;

@@ -34,7 +34,7 @@ impl Api {
             Err(_) => return None,
         };
         guarantees::add_headers(&mut reply, &request.context);
-        self.0.sessions.sign(&mut reply, &request.context, &cx.region);
+        self.0.sessions.sign(&mut reply, &mut request.context, &cx.region);
         if connection.listener == ListenerKind::Api {
             self.0.cors.add_headers(headers, &mut reply);
         }

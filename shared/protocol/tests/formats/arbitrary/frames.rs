@@ -108,7 +108,7 @@ fn table_frame() -> impl Strategy<Value = Frame> {
     let condition = prop_oneof![
         Just(Condition::Absent),
         Just(Condition::Present),
-        vec(vector(), 0..4).prop_map(Condition::Versions),
+        vec(vector().prop_map(Into::into), 0..4).prop_map(Condition::Versions),
     ];
     let what = (text, action, option::of(condition), option::of(idempotent_request())).prop_map(
         |(name, action, condition, idempotency)| TableRequest {

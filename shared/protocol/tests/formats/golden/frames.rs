@@ -112,7 +112,7 @@ fn tables() -> Vec<(&'static str, Frame)> {
     let alter = users(TableAction::Alter { consistency: Some("eventual".to_owned()) });
     let version = [(us(), 7)].into_iter().collect();
     let idempotent_drop = TableRequest {
-        condition: Some(Condition::Versions(vec![version])),
+        condition: Some(Condition::version(version)),
         idempotency: Some(idempotent_request()),
         ..users(TableAction::Drop)
     };

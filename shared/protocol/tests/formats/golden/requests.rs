@@ -85,7 +85,7 @@ pub(crate) fn requests() -> Vec<(&'static str, ForwardedRequest)> {
         timeout: Duration::from_millis(20),
     };
     let table = String::from("users");
-    let condition = Some(Condition::Versions(vec![vector()]));
+    let condition = Some(Condition::version(vector()));
     let get = ItemRequest::Get { table: table.clone(), key: key("é"), condition, guarantees };
     let prefix = "p".into();
     let from = "pa".into();
@@ -236,6 +236,7 @@ pub(crate) fn responses() -> Vec<(&'static str, ForwardedResponse)> {
     let response = |result| ForwardedResponse {
         session: session(),
         lost: [(eu(), 7)].into(),
+        starts: tombolo_replication::StartRecords::default(),
         is_decided_globally: true,
         weak_quorum: Some(Quorum { n: 3, w: 1, r: 2, is_ordered: false, preset: None }),
         result,

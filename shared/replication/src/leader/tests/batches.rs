@@ -265,7 +265,7 @@ fn a_check_among_siblings_compares_the_version_and_enters_no_change() {
     let old = a.decide(1, write("k"), &[None]).unwrap().items.remove(0).state;
     let new = a.decide(1, write("k"), &[Some(&old)]).unwrap().items.remove(0).state;
     let mut decide = |seen: &ItemState| {
-        let version = Condition::Versions(vec![seen.context().clone()]);
+        let version = Condition::version(seen.context().clone());
         let check = on(version, command(table.id, "k", Operation::Check));
         let decided = a.decide(1, batch([check, write("m")]), &[Some(&new), None]);
         decided.map(|decided| decided.states().len())

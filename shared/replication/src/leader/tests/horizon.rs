@@ -70,7 +70,7 @@ fn a_conditional_write_succeeds_on_a_recreated_item() {
     let (mut a, mut b, table, _) = after_collection();
     let rewritten = b.decide(6, command(table, "k", put("3")), &[None]).unwrap();
     let shown = apply(&mut a, &rewritten.change, None).states.remove(0).1;
-    let condition = Some(Condition::Versions(vec![rewritten.items[0].state.context().clone()]));
+    let condition = Some(Condition::version(rewritten.items[0].state.context().clone()));
     let on_it = ItemCommand { condition, ..command(table, "k", put("4")) };
     assert!(a.decide(7, on_it, &[Some(&shown)]).is_ok());
 }

@@ -140,8 +140,7 @@ fn a_table_condition_matches_only_the_current_version() {
     let again = a.decide_table(1_000, on_users(register(), only(&Condition::Absent)));
     assert_eq!(again, Err(WriteRefusal::VersionMismatch));
 
-    let version =
-        |a: &Leader| Condition::Versions(vec![a.catalog().by_name("users").unwrap().version()]);
+    let version = |a: &Leader| Condition::version(a.catalog().by_name("users").unwrap().version());
     let first = version(&a);
     let alter = |consistency| TableOperation::Alter(Some(consistency));
     let altered = a.decide_table(1_000, on_users(alter(Consistency::Session), only(&first)));

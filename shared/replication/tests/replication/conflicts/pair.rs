@@ -65,7 +65,7 @@ impl Region {
 
     fn write_conditionally(&mut self, item: &ItemKey, operation: Operation) -> Change {
         let version = self.states[item].context().clone();
-        let condition = Some(Condition::Versions(vec![version]));
+        let condition = Some(Condition::version(version));
         self.decide(ItemCommand { condition, ..ItemCommand::new(item.clone(), operation) })
     }
 

@@ -116,7 +116,7 @@ fn a_version_names_the_inputs_that_a_write_replaces() {
     all[1].put(300, "4");
     exchange(&mut all);
     let Site { leader, item, state, .. } = &mut all[0];
-    let condition = Some(Condition::Versions(vec![version]));
+    let condition = Some(Condition::version(version));
     let command = ItemCommand { condition, ..ItemCommand::new(item.clone(), put("5")) };
     let decided = leader.decide(301, command, &[state.as_deref()]).unwrap();
     let values = Siblings::inputs(&decided.items[0].state).map(|(it, _)| it.unwrap().as_str());
