@@ -86,6 +86,7 @@ pub(crate) async fn batch(
     let checks: Vec<_> =
         prepared.into_iter().map(|it| it.map(|write| writes.push(write))).collect();
     let results = client.batch(&writes, &options).await?;
+    drop(client);
 
     let mut results = results.into_iter().map(|result| result.map_err(Problem::from));
     let results = checks.into_iter().map_while(|check| match check {
