@@ -6,7 +6,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use tokio::time::Instant;
-use tombolo_causality::{RegionId, VersionVector};
+use tombolo_causality::{RegionId, StartTags, VersionVector};
 use tombolo_datatypes::redis::stream::StreamId;
 use tombolo_datatypes::{ItemHead, ItemState};
 use tombolo_keyspace::{Abort, KeyStore, Rivals};
@@ -290,6 +290,10 @@ impl KeyStore for AttemptStore<'_, '_> {
 
     fn region(&self) -> RegionId {
         self.job.executor.region.name()
+    }
+
+    fn start_tags(&self, context: &VersionVector) -> StartTags {
+        self.job.executor.region.view().catalog().starts().tags(context)
     }
 
     fn rivals(&self) -> Option<Rivals> {

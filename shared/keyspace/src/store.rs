@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tombolo_causality::RegionId;
+use tombolo_causality::{RegionId, StartTags, VersionVector};
 use tombolo_datatypes::redis::{Draft, Kind, key_text};
 use tombolo_datatypes::{ItemHead, ItemState};
 use tombolo_replication::Key;
@@ -77,6 +77,9 @@ pub trait KeyStore {
 
     /// Drops all but the first `count` of those messages.
     fn keep_published(&mut self, count: usize);
+
+    /// Returns the starts that wrote the changes of `context`.
+    fn start_tags(&self, context: &VersionVector) -> StartTags;
 
     /// Returns the region that runs the commands.
     fn region(&self) -> RegionId;

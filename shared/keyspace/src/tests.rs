@@ -209,6 +209,18 @@ fn a_version_changes_with_each_write_and_at_the_deadline() {
 }
 
 #[test]
+fn a_watched_version_does_not_match_the_write_of_another_start() {
+    let store = &mut Memory::default();
+    store.start = Some(tombolo_causality::StartId::from_random(1));
+    commit(store, "SET k v");
+    let watched = begin(store, 0).version(b"k").unwrap();
+    store.prune("k");
+    assert!(begin(store, 0).has_version(b"k", &watched).unwrap());
+    store.start = Some(tombolo_causality::StartId::from_random(2));
+    assert!(!begin(store, 0).has_version(b"k", &watched).unwrap());
+}
+
+#[test]
 fn a_watched_version_outlasts_a_pruning_but_no_write_and_no_expiry() {
     let store = &mut Memory::default();
     commit(store, "SET k v PX 5");

@@ -4,14 +4,15 @@
 //! had to close the key: `STRLEN` of a thousand long values must not hold them all. If it only reads, it keeps
 //! none of its first short strings but the last, and may read those again.
 
+mod versions;
+
 use core::fmt;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tombolo_causality::{ReplicaId, VersionVector};
+use tombolo_datatypes::Operation;
 use tombolo_datatypes::redis::{Draft, Element, Kind};
-use tombolo_datatypes::{ItemState, Operation};
 use tombolo_replication::Key;
 use tombolo_resp::{Bytes, Reply};
 
@@ -74,16 +75,6 @@ pub struct Transaction<'a> {
     unstorable: Option<Box<Draft>>,
     /// While a script runs: the keys that it has opened, each with its draft from before the script.
     savepoint: Option<BTreeMap<Key, Option<Box<Draft>>>>,
-}
-
-/// Reads the context in a [version](Transaction::version), such as `{us:00000000000000a1:0: 7}`.
-fn parse_context(text: &[u8]) -> Option<VersionVector> {
-    let entries = str::from_utf8(text).ok()?.strip_prefix('{')?.strip_suffix('}')?;
-    let parse = |entry: &str| {
-        let (replica, seq) = entry.split_once(": ")?;
-        Some((replica.parse::<ReplicaId>().ok()?, seq.parse::<u64>().ok()?))
-    };
-    entries.split(", ").map(parse).collect()
 }
 
 impl<'a> Transaction<'a> {
@@ -155,41 +146,6 @@ impl<'a> Transaction<'a> {
         // The reply shares its strings with the keys until it is encoded.
         self.budget.spend_bytes(reply.bytes())?;
         Ok(reply)
-    }
-
-    /// Returns bytes that differ once the stored key is written or expires. They ignore this transaction's writes.
-    pub fn version(&mut self, key: &[u8]) -> Result<Bytes, Abort> {
-        self.budget.visit(key)?;
-        let Some(state) = self.stored(key)? else { return Ok(Bytes::default()) };
-        let mut version = format!("{:?}", state.context()).into_bytes();
-        let exists = Draft::new(Some(state), self.now_ms).kind().is_some();
-        version.push(u8::from(exists));
-        Ok(version.into())
-    }
-
-    /// Returns true unless the stored key was written or has expired since it had the [version](Self::version)
-    /// `watched`. The pruning of its conflicts is no write.
-    pub fn has_version(&mut self, key: &[u8], watched: &[u8]) -> Result<bool, Abort> {
-        let current = self.version(key)?;
-        if *current == *watched {
-            return Ok(true);
-        }
-        let Some((existed, context)) = watched.split_last() else { return Ok(false) };
-        if current.last() != Some(existed) {
-            return Ok(false);
-        }
-        let Some(context) = parse_context(context) else { return Ok(false) };
-        let Some(state) = self.stored(key)? else { return Ok(false) };
-        Ok(state.context().descends(&context) && state.has_only_writes_of(&context))
-    }
-
-    fn stored(&mut self, key: &[u8]) -> Result<Option<Arc<ItemState>>, Abort> {
-        let Some(key) = item_key(key) else { return Ok(None) };
-        let state = self.store.get(&key)?;
-        if !self.drafts.contains_key(&key) {
-            self.store.close(&key);
-        }
-        Ok(state)
     }
 
     /// Returns the operation for each written key, in key order.

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId};
+use tombolo_causality::{
+    Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId, StartId, StartTag, StartTags,
+    VersionVector,
+};
 use tombolo_datatypes::{
     Basis, DataType, Delta, Fields, ItemHead, ItemLimits, ItemState, Operation, Presence,
 };
@@ -17,6 +20,8 @@ pub(super) struct Memory {
     rows: BTreeMap<Key, Arc<ItemState>>,
     cursor: Option<Key>,
     seq: u64,
+    /// The start that has written all rows.
+    pub(super) start: Option<StartId>,
 }
 
 impl Memory {
@@ -61,6 +66,10 @@ impl KeyStore for Memory {
 
     fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, Abort> {
         Ok(self.rows.get(key).cloned())
+    }
+
+    fn start_tags(&self, context: &VersionVector) -> StartTags {
+        context.dots().map(|dot| StartTag { dot, start: self.start }).collect()
     }
 
     fn head(&mut self, key: &Key) -> Result<Option<ItemHead>, Abort> {
