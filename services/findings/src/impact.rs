@@ -195,8 +195,8 @@ impl<'a> PauseImpact<'a> {
             now(one, other) && ![(at, peer), (peer, at)].contains(&(one, other))
         };
         let stopped = [(at, peer), (peer, at)].into_iter().filter_map(|(end, other)| {
-            let (before, after) =
-                (reach(status, end, other, now), reach(status, end, other, paused));
+            let before = reach(status, end, other, now);
+            let after = reach(status, end, other, paused);
             let names = tables.iter().filter(|it| fails(&after, it) && !fails(&before, it));
             let names: Vec<_> = names.map(|table| table.name.as_str()).collect();
             (!names.is_empty()).then_some((end, names))

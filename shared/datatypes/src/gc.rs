@@ -228,7 +228,8 @@ impl ItemState {
             return true;
         }
         let records_edits = dispatch!(self.data_type(), DataType::<T> => T::RECORDS_EVERY_EDIT);
-        let (named, held) = (beyond(version, horizon), beyond(context, horizon));
+        let named = beyond(version, horizon);
+        let held = beyond(context, horizon);
         (named == held || records_edits && held.descends(&named))
             && if dispatch!(self.data_type(), DataType::<T> => <T as Crdt>::Root::CAN_REMOVE) {
                 self.has_only_writes_of(version)

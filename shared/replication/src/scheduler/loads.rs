@@ -71,7 +71,7 @@ pub(super) struct Loads {
     last_id: LoadId,
     of_rows: Option<LoadId>,
     of_items: BTreeMap<LoadId, LargeItems>,
-    /// The arrival of the first message that waits for the cache, if nothing has changed since it was tried.
+    /// The arrival of the first message in the cache's queue, while another try would find no more room.
     tried_for_cache: Option<u64>,
     /// True while a message waits for pins to end.
     is_unpinning: bool,
