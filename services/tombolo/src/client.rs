@@ -40,6 +40,7 @@ pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_mins(2);
 pub(crate) const ANSWER_BYTES_MAX: u64 = 64 << 20;
 
 const SESSION: &str = "tombolo-session";
+const SESSION_LOST: &str = "tombolo-session-lost";
 
 /// A REST client that threads can share.
 #[derive(Debug, Default)]
@@ -270,6 +271,9 @@ impl CliClient {
         let token = response.headers().get(SESSION).and_then(|token| token.to_str().ok());
         if let Some((session, token)) = session.zip(token) {
             session.advance(token);
+        }
+        if let Some(session) = session {
+            session.report_loss(response.headers().get(SESSION_LOST).map(HeaderValue::as_bytes));
         }
         let retry_after = response.headers().get("retry-after");
         let retry_after = retry_after.and_then(|seconds| seconds.to_str().ok()?.parse().ok());

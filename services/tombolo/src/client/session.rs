@@ -8,11 +8,13 @@ use core::str::FromStr;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use tombolo_replication::space::SpaceName;
 
 use crate::failure::CliError;
+use crate::output::print_note;
 
 /// The source of the token, as given on the command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,6 +40,8 @@ impl FromStr for SessionSource {
 pub(crate) struct CliSession {
     file: Option<PathBuf>,
     token: Mutex<Option<String>>,
+    /// True if the latest response reported a loss.
+    has_loss: AtomicBool,
 }
 
 /// The largest valid token file.
@@ -61,7 +65,7 @@ impl CliSession {
                 (Some(file), token)
             }
         };
-        Ok(Self { file, token: Mutex::new(token) })
+        Ok(Self { file, token: Mutex::new(token), has_loss: AtomicBool::new(false) })
     }
 
     pub(crate) fn token(&self) -> Option<String> {
@@ -71,6 +75,18 @@ impl CliSession {
     /// Stores the token of a response.
     pub(crate) fn advance(&self, token: &str) {
         *self.token.lock().unwrap_or_else(PoisonError::into_inner) = Some(token.to_owned());
+    }
+
+    /// Prints the `Tombolo-Session-Lost` of a response. Consecutive responses that have it cause one warning.
+    pub(crate) fn report_loss(&self, header: Option<&[u8]>) {
+        let is_reported = self.has_loss.swap(header.is_some(), Ordering::Relaxed);
+        if let Some(authors) = header.filter(|_| !is_reported) {
+            print_note(&format!(
+                "warning: the session has lost writes that it had made or read, and goes on without \
+                 them (Tombolo-Session-Lost: {})",
+                authors.escape_ascii()
+            ));
+        }
     }
 
     /// Saves the token to its file atomically.

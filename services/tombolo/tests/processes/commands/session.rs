@@ -60,3 +60,15 @@ fn write_options_are_sent_as_the_contract_specifies() {
         assert!(request.lines().any(|sent| sent == line), "{line}: {request}");
     }
 }
+
+#[test]
+fn a_session_that_has_lost_writes_is_reported_also_with_a_refusal() {
+    let headers = "Tombolo-Session: new\r\nTombolo-Session-Lost: 1\r\n";
+    for (status, code) in [(201, 0), (412, 4)] {
+        let answer = mock_response(status, headers, r#"{"key":"k","version":"AQ"}"#);
+        let (url, region) = mock_region(vec![answer]);
+        let run = CliRun::standalone(&["put", "t", "k", "1", "--session", "old", "--url", &url]);
+        region.join().unwrap();
+        assert!(run.code == code && run.errors.contains("(Tombolo-Session-Lost: 1)\n"), "{run:?}");
+    }
+}
