@@ -3,7 +3,7 @@
 mod agreement;
 pub(crate) mod capacity;
 mod clocks;
-mod homes;
+pub(crate) mod homes;
 mod items;
 mod links;
 mod redis;

@@ -27,6 +27,7 @@ mod tests;
 
 pub use alarms::alarms;
 pub use alarms::capacity::low_space;
+pub use alarms::homes::refused_move;
 pub use alarms::regions::{quarantined, removed};
 pub use alarms::security::{RENEW, expiring, unprotected};
 pub use cause::by_cause;
@@ -35,5 +36,6 @@ pub use figures::{CapacityFigures, LinkFigures};
 pub use finding::{Finding, Remedy, RemedyAction, Severity};
 pub use impact::{ImpactLevel, PauseImpact, TableImpact};
 pub use risks::risks;
+pub use risks::survival::needs_every_member;
 pub use status::{ClusterStatus, RegionReport, admin_url_of};
 pub use survey::{ExaminedSpace, Survey, unused_section};

@@ -3,7 +3,7 @@
 
 mod backups;
 mod nodes;
-mod survival;
+pub(crate) mod survival;
 
 use std::collections::BTreeMap;
 

@@ -71,21 +71,6 @@ impl Strategy {
         }
     }
 
-    /// Returns true if it has fixed numbers that make a read or a write wait for all of several `members`.
-    pub fn has_fixed_need_of_all(self, members: usize) -> bool {
-        let needed = match self {
-            Self::Quorum(quorum) if quorum.preset.is_none() => {
-                let Quorum { w, r, .. } = quorum.among(members);
-                w.max(r)
-            }
-            Self::LeaderFollower(LeaderFollower { acks: Acks::SemiSync(acks), .. }) => {
-                acks.followers + 1
-            }
-            Self::MultiLeader | Self::LeaderFollower(_) | Self::Quorum(_) => return false,
-        };
-        members > 1 && needed >= members
-    }
-
     /// Its home, if it has one.
     pub fn home(self) -> Option<RegionId> {
         self.leader_follower().map(|settings| settings.home)
@@ -123,25 +108,5 @@ impl fmt::Display for TableGroupName {
 impl fmt::Debug for TableGroupName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:?}", self.as_str())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::fixtures::region;
-
-    #[test]
-    fn only_fixed_numbers_are_reported_to_need_all_members() {
-        let needing_all = |strategy: Strategy| -> Vec<_> {
-            (1..=5).filter(|members| strategy.has_fixed_need_of_all(*members)).collect()
-        };
-        let balanced = |n| Strategy::Quorum(Quorum::preset(Preset::Balanced, n));
-        assert_eq!(needing_all(balanced(5)), [0; 0]);
-        assert_eq!(needing_all(balanced(5).without_preset()), [2, 3]);
-        assert_eq!(needing_all(balanced(1).without_preset()), [2, 3, 4, 5]);
-        let acks = Acks::SemiSync(SemiSync { followers: 2 });
-        let led = LeaderFollower { home: region("a"), acks, failover_after_ms: None, group: None };
-        assert_eq!(needing_all(Strategy::LeaderFollower(led)), [2, 3]);
     }
 }

@@ -24,7 +24,7 @@ impl RequestError {
             }
             Self::Unreadable(_) => plain(ErrorCode::StorageUnreadable),
             Self::Unsupported(_) => plain(ErrorCode::StrategyMismatch),
-            Self::HomeUnavailable { home, .. } => {
+            Self::HomeUnavailable { home, .. } | Self::TargetUnavailable { target: home, .. } => {
                 Failure { regions: Some(vec![*home]), ..plain(ErrorCode::HomeUnavailable) }
             }
             Self::QuorumUnavailable(shortfall) => Failure {

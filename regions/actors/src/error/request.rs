@@ -18,7 +18,10 @@ pub(crate) const LINK_PAUSED: &str = "the link is paused";
 /// The reason why a change of a table's home or strategy could not complete.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Obstacle {
-    /// The new home, or the former home of a planned move, cannot take part.
+    /// The new home cannot take part.
+    #[error("target region {0} is unavailable: {1}")]
+    Target(RegionId, String),
+    /// The former home of a planned move cannot take part.
     #[error("region {0} is unavailable for the change: {1}")]
     Home(RegionId, String),
     /// Too few regions are left for the takeover, or for the requests after it.
@@ -29,6 +32,7 @@ pub enum Obstacle {
 impl From<Obstacle> for RequestError {
     fn from(obstacle: Obstacle) -> Self {
         match obstacle {
+            Obstacle::Target(target, cause) => Self::TargetUnavailable { target, cause },
             Obstacle::Home(home, cause) => Self::HomeUnavailable { home, cause },
             Obstacle::Quorum(shortfall) => Self::QuorumUnavailable(shortfall),
         }
@@ -64,6 +68,17 @@ pub enum RequestError {
     HomeUnavailable {
         /// The home, as far as this region knows.
         home: RegionId,
+        /// The cause in words.
+        cause: String,
+    },
+    /// The region that should become a table's home cannot take part. Nothing was done.
+    #[error(
+        "target region {target} is {}: {cause}; bring it back, or choose another",
+        home_state(cause)
+    )]
+    TargetUnavailable {
+        /// The region.
+        target: RegionId,
         /// The cause in words.
         cause: String,
     },

@@ -6,6 +6,7 @@ use actix_web::http::header::HeaderValue;
 use serde_json::{Map, Value};
 use tombolo_bodies::members::{MemberBody, MembersBody, RemovedMemberBody, TransferBody};
 use tombolo_causality::{CollectFew as _, RegionId};
+use tombolo_findings::needs_every_member;
 use tombolo_region::{MemberAnswer, MembershipReport};
 use tombolo_replication::state_transfer::TransferProgress;
 use tombolo_replication::{MemberAddress, MemberCommand};
@@ -15,6 +16,7 @@ use crate::admin::agreement::{agreement_body, names};
 use crate::problem::{Problem, excerpt};
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
+use crate::request::definition::strategy::strategy_body;
 use crate::request::guarantees::WARNING;
 
 /// The most tables that a warning names. It must fit a header.
@@ -111,8 +113,10 @@ pub(crate) async fn remove(
 fn fragile_tables(cx: &ApiContext) -> Option<String> {
     let view = cx.region.data().view();
     let members = cx.region.cluster().members().listed().len();
-    let tables = view.catalog().iter();
-    let fragile = tables.filter(|table| table.shape.strategy.has_fixed_need_of_all(members));
+    let witnesses = cx.region.cluster().agreement().witnesses.len();
+    let fragile = view.catalog().iter().filter(|table| {
+        needs_every_member(&strategy_body(table.shape.strategy, members), members, witnesses)
+    });
     describe_fragile(&fragile.map(|table| table.name.as_str()).collect::<Vec<_>>(), members)
 }
 
@@ -122,7 +126,7 @@ fn describe_fragile(tables: &[&str], members: usize) -> Option<String> {
     (!named.is_empty()).then(|| {
         format!(
             "these tables have a fixed quorum that needs all {members} members, so they fail if one is \
-             down: {}{more}; use a preset or a smaller quorum",
+             down: {}{more}; `tombolo doctor` names the remedy",
             named.join(", ")
         )
     })

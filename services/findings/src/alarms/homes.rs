@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use tombolo_bodies::links::LinkBody;
 use tombolo_bodies::members::AgreementBody;
+use tombolo_bodies::problem::ProblemBody;
 use tombolo_bodies::region::RegionBody;
 use tombolo_bodies::tables::{StrategyBody, TableBody};
 
@@ -47,13 +48,52 @@ fn of_lost_home(status: &ClusterStatus, home: &str, tables: &[TableBody]) -> Opt
     let fit =
         status.current().find(|(report, region)| status.reaches(&report.name) && is_fit(region));
     let to = fit.map_or(&status.own, |(report, _)| &report.name);
-    let is_forced = homed.iter().any(|table| needs_force(status, table));
+    Some(failover_from(status, home, &homed, to, |table| needs_force(status, table)))
+}
+
+/// Returns the remedy after `refusal` of a move of `tables`, which share a home, to the region `to`.
+///
+/// There is none if the target is at fault, or if a region still reaches the home.
+pub fn refused_move(
+    status: &ClusterStatus,
+    tables: &[TableBody],
+    to: &str,
+    refusal: &ProblemBody,
+) -> Option<Finding> {
+    let home = tables.first()?.home()?;
+    if home == to || status.reaches(home) || status.is_relayed(home) {
+        return None;
+    }
+    let lacks_quorum = refusal.code == "quorum_unavailable";
+    let lacks_home = refusal.code == "home_unavailable"
+        && refusal.regions.iter().flatten().any(|region| region == home);
+    if !lacks_quorum && !lacks_home {
+        return None;
+    }
+    let homed: Vec<_> = tables.iter().collect();
+    let mut finding =
+        failover_from(status, home, &homed, to, |table| lacks_quorum || needs_force(status, table));
+    for remedy in &mut finding.remedies {
+        remedy.command = remedy.command.clone().in_space(status.space());
+    }
+    Some(finding)
+}
+
+/// The alarm that offers to move the `homed` tables from their lost `home`.
+fn failover_from(
+    status: &ClusterStatus,
+    home: &str,
+    homed: &[&TableBody],
+    to: &str,
+    needs_force: impl Fn(&TableBody) -> bool,
+) -> Finding {
+    let is_forced = homed.iter().any(|table| needs_force(table));
     let remedies = if homed.len() > TABLES_OFFERED {
         let command = status.command(&["failover"]).option("--from", home).option("--to", to);
         let command = command.flag(if is_forced { "--force" } else { "--unplanned" });
         vec![Remedy { action: RemedyAction::FailOverAll, command }]
     } else {
-        let kind = |table| if needs_force(status, table) { "forced" } else { "unplanned" };
+        let kind = |table| if needs_force(table) { "forced" } else { "unplanned" };
         homed.iter().map(|&table| failover(status, table, to, kind(table))).collect()
     };
     let risk = if is_forced {
@@ -61,17 +101,17 @@ fn of_lost_home(status: &ClusterStatus, home: &str, tables: &[TableBody]) -> Opt
     } else {
         "Its unreplicated writes are missing until it returns."
     };
-    Some(Finding {
+    Finding {
         id: format!("home-{home}"),
         fault: AlarmSubject::Absent(vec![home.to_owned()]),
         title: format!("Tables have lost their home {home}"),
         remedies,
         ..Finding::error(
             Check::Tables,
-            format!("writes to {} fail, because the home {home} is unreachable", names(&homed)),
+            format!("writes to {} fail, because the home {home} is unreachable", names(homed)),
             format!("{risk} If {home} stays down, fail its tables over."),
         )
-    })
+    }
 }
 
 fn is_fit(region: &RegionBody) -> bool {

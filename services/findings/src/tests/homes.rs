@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use tombolo_bodies::tables::TableBody;
 
 use super::{NAMES, findings, healthy, lose};
-use crate::{Check, Severity, by_cause};
+use crate::{Check, ClusterStatus, Severity, by_cause, refused_move};
 
 fn table(name: &str, home: &str, acks: &str) -> TableBody {
     let followers = (acks == "semi_sync").then_some(1);
@@ -101,4 +101,21 @@ fn without_a_majority_the_promotion_comes_first() {
     let mut cluster = without(&NAMES, &["b", "c"]);
     cluster["regions"][0]["members"]["agreement"]["leader"] = Value::Null;
     assert_eq!(commands(cluster, &[table("t", "c", "async")]), ["tombolo members promote"]);
+}
+
+#[test]
+fn a_refused_move_is_offered_a_failover_only_if_the_home_is_lost_and_at_fault() {
+    let remedy = |lost: &[&str], code: &str, blamed: &str| {
+        let cluster = serde_json::from_value(without(&NAMES, lost)).unwrap();
+        let status = ClusterStatus::gathered(cluster, "http://a:2".to_owned());
+        let refusal = json!({"status": 503, "detail": "", "code": code, "regions": [blamed]});
+        let refusal = serde_json::from_value(refusal).unwrap();
+        let finding = refused_move(&status, &[table("t", "c", "async")], "b", &refusal)?;
+        Some(finding.remedies[0].command.to_string().replace(" --admin-url http://a:2", ""))
+    };
+    let command = |flag| Some(format!("tombolo failover t --to b {flag}"));
+    assert_eq!(remedy(&["c"], "home_unavailable", "c"), command("--unplanned"));
+    assert_eq!(remedy(&["c"], "quorum_unavailable", "c"), command("--force"));
+    assert_eq!(remedy(&["b", "c"], "home_unavailable", "b"), None);
+    assert_eq!(remedy(&[], "home_unavailable", "c"), None);
 }

@@ -1,5 +1,6 @@
 //! `tombolo failover`: shows or moves the home of a leader-follower table, or moves all tables of a home.
 
+mod advice;
 mod restore;
 
 use std::collections::BTreeSet;
@@ -8,7 +9,7 @@ use serde_json::json;
 use tombolo_bodies::homes::{FailoverBody, HomeBody, StrandedWriteBody};
 
 use super::CommandContext;
-use crate::cli::{ClientArgs, Failover, OutputFormat};
+use crate::cli::{Failover, OutputFormat};
 use crate::client::{RestCall, RestTarget};
 use crate::failure::CliError;
 use crate::output::{Grid, brief, plain};
@@ -30,7 +31,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(
             RestCall::new("POST", &admin, RestTarget::at("/v1/failover")).json(body.to_string())
         }
     };
-    let reply = cx.client.send(call).map_err(|failure| advise(failure, arguments, cx.options))?;
+    let reply = cx.client.send(call).map_err(|failure| advice::add(cx, arguments, failure))?;
     if let Some(change) = restore {
         return restore::run(cx, reply.read()?, change);
     }
@@ -43,36 +44,6 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(
         return Ok(cx.printer.line(&format!("no table has {} as its home", plain(from)))?);
     }
     Ok(write(&reigns, *dry_run, cx.printer.out())?)
-}
-
-/// Adds the operator's next step to a failure, if there is one.
-fn advise(failure: CliError, arguments: &Failover, options: &ClientArgs) -> CliError {
-    let Failover { table, from, to, unplanned, force, .. } = arguments;
-    let table = from.as_ref().map(|from| format!("--from {from}")).or(table.clone());
-    let table = table.unwrap_or_default();
-    let advice = match (&failure, to) {
-        (CliError::Unreachable { .. }, _) => {
-            "If that region is down, ask another one with --url or --admin-url.".to_owned()
-        }
-        (CliError::Refused(problem), Some(to)) if !force => {
-            let admin = options.admin();
-            let space = options.space_option();
-            let command = format!("tombolo failover {table} --to {to}{space} --admin-url {admin}");
-            match problem.code() {
-                Some("home_unavailable") if !unplanned => format!(
-                    "A planned switchover needs the current home. If it is down, fail over without it \
-                     (add --dry-run for a preview):\n  {command} --unplanned"
-                ),
-                Some("quorum_unavailable") if *unplanned => format!(
-                    "To fail over with only the reachable regions, at the risk of missing \
-                     acknowledged writes:\n  {command} --force"
-                ),
-                _ => return failure,
-            }
-        }
-        _ => return failure,
-    };
-    CliError::Advised { failure: Box::new(failure), advice }
 }
 
 fn write(reigns: &[HomeBody], dry_run: bool, out: &mut impl std::io::Write) -> std::io::Result<()> {

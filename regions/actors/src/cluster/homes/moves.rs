@@ -156,7 +156,7 @@ impl Homes {
         let settled: Vec<_> = settled.await.ok_or(TableError::Pending { regions: vec![home] })?;
         let has_left = |table: &Arc<TableDefinition>| table.shape.strategy.home() != Some(home);
         if !self.replicas.is_fit(home) && settled.iter().any(has_left) {
-            return Err(Obstacle::Home(home, self.replicas.cause(home)).into());
+            return Err(Obstacle::Target(home, self.replicas.cause(home)).into());
         }
         Ok(settled)
     }

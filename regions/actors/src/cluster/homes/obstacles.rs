@@ -67,9 +67,11 @@ impl Homes {
             && let Some(takeover) = after.reign.takeover
         {
             let former = after.reign.holder.map(|holder| holder.replica.region);
-            let mut needed = [home].into_iter().chain(former.filter(|_| *needs_former));
-            if let Some(absent) = needed.find(|region| !present.contains(region)) {
-                let cause = if absent != home && replicas.is_fit(absent) {
+            if !present.contains(&home) {
+                return Some(Obstacle::Target(home, replicas.cause(home)));
+            }
+            if let Some(absent) = former.filter(|it| *needs_former && !present.contains(it)) {
+                let cause = if replicas.is_fit(absent) {
                     format!("its link with {home} is down")
                 } else {
                     replicas.cause(absent)

@@ -67,10 +67,17 @@ fn a_switchover_without_its_home_says_what_to_type_and_stranded_writes_are_liste
 
     cluster.cut_off("b");
     b.put("t", "unshipped", 7);
-    let refused = run(a, "failover t --to c", 1);
+    let refusal = || run(a, "failover t --to c", 1);
+    eventually("the home is lost to all", || refusal().contains("--unplanned"));
+    let refused = refusal();
     let (_, advised) = refused.rsplit_once(" tombolo ").unwrap();
-    assert_eq!(advised, format!("failover t --to c --admin-url http://{} --unplanned", a.admin));
+    assert_eq!(advised, format!("failover t --to c --unplanned --admin-url http://{}", a.admin));
     assert_prints(a, advised, 0, "t c 3 serving b 0 known");
+    let refused = run(a, "failover t --to b", 1).to_lowercase();
+    assert!(
+        refused.contains("target region b is") && !refused.contains("--unplanned"),
+        "{refused}"
+    );
     cluster.control_links_of("b", "resume");
     eventually("the write is listed", || run(a, "failover t", 0).contains("CHANGE unshipped 20"));
 }

@@ -135,6 +135,8 @@ fn a_lost_follower_is_deposed_for_semi_sync_and_only_by_force_for_sync() {
         let definition = json!({"type": "register", "strategy": led_by("a", acks)});
         eventually("it is defined", || a.call("PUT", &path, Some(&definition)).status < 300);
     }
+    let warnings = || CliRun::at(cluster.at("a"), &["members"]).errors;
+    eventually("no table is said to need both members", || warnings().is_empty());
     cluster.at_mut("b").kill();
     let a = cluster.at("a");
     eventually("a goes on alone", || writes(a, "semi_sync"));
