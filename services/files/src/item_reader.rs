@@ -6,6 +6,7 @@ use crate::document::JsonItems;
 use crate::fault::LocatedFault;
 use crate::item::FileItem;
 use crate::layout::FileLayout;
+use crate::omissions::Omissions;
 use crate::record_items::RecordItems;
 use crate::source::ReadOptions;
 use crate::table::CsvTable;
@@ -40,6 +41,13 @@ impl<R: Read> ItemReader<R> {
         }
     }
 
+    pub(crate) fn omissions(&self) -> Omissions {
+        match self {
+            Self::Records(records) => records.omissions().clone(),
+            Self::Json(_) | Self::Table(_) => Omissions::default(),
+        }
+    }
+
     pub(crate) fn notes(&self) -> Vec<String> {
         match self {
             Self::Json(document) => document.notes(),
@@ -57,5 +65,7 @@ pub fn read_json(
     let layout = FileLayout::detect(|| Ok(BufReader::new(text)), options)?;
     let mut reader = ItemReader::json(BufReader::new(text), layout, options)?;
     let items = core::iter::from_fn(|| reader.next_item().transpose()).collect::<Result<_, _>>()?;
-    Ok((items, reader.notes()))
+    let mut notes = reader.notes();
+    notes.extend(reader.omissions().notes());
+    Ok((items, notes))
 }

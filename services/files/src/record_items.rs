@@ -11,6 +11,7 @@ use crate::item::{FileItem, ItemContent, RowForm};
 use crate::key_fields::take_key;
 use crate::layout::RecordLayout;
 use crate::members::{JsonMembers, find, listed_names, object};
+use crate::omissions::Omissions;
 use crate::position::TextPosition;
 use crate::records::{FileObject, RecordReader};
 use crate::seen_keys::SeenKeys;
@@ -84,6 +85,10 @@ impl<R: Read> RecordItems<R> {
         notes
     }
 
+    pub(crate) fn omissions(&self) -> &Omissions {
+        &self.remarks.omissions
+    }
+
     pub(crate) fn next_item(&mut self) -> Result<Option<FileItem>, LocatedFault> {
         while self.ready.is_empty() {
             match self.records.next_object()? {
@@ -130,8 +135,10 @@ impl<R: Read> RecordItems<R> {
             return Ok(());
         }
         if let Some(earlier) = self.winner.take_if(|earlier| earlier.id == revision.id) {
-            self.remarks.count(Remark::LosingRevision);
-            self.winner = Some(if revision.beats(&earlier) { revision } else { earlier });
+            let (winner, loser) =
+                if revision.beats(&earlier) { (revision, earlier) } else { (earlier, revision) };
+            loser.lose_to(&winner, &mut self.remarks);
+            self.winner = Some(winner);
         } else {
             self.add_winner()?;
             self.winner = Some(revision);
@@ -141,12 +148,11 @@ impl<R: Read> RecordItems<R> {
 
     fn add_winner(&mut self) -> Result<(), LocatedFault> {
         let Some(winner) = self.winner.take() else { return Ok(()) };
-        let Some(reason) = winner.reason_to_skip(self.keeps_revisions) else {
+        if !winner.skip(self.keeps_revisions, &mut self.remarks) {
             let at = winner.at;
             let record = winner.into_record(&mut self.remarks);
             return self.add_item(at, record);
-        };
-        self.remarks.count(reason);
+        }
         // Another place of the file may hold the deleted document as a live one.
         if self.key == [couchdb::ID] { self.remember(&winner.id, winner.at) } else { Ok(()) }
     }

@@ -20,6 +20,7 @@ use crate::item::FileItem;
 use crate::item_reader::ItemReader;
 use crate::json_reader::RECORD_SEPARATOR;
 use crate::layout::FileLayout;
+use crate::omissions::Omissions;
 use crate::position::TextPosition;
 use crate::stores::ForeignStore;
 use crate::table::{Cells, CsvTable};
@@ -208,6 +209,11 @@ impl FileItems<'_> {
     /// Notes for the user about the items read so far.
     pub fn notes(&self) -> Vec<String> {
         self.form.notes()
+    }
+
+    /// The data read so far that no item holds.
+    pub fn omissions(&self) -> Omissions {
+        self.form.omissions()
     }
 }
 

@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 
 use crate::fault::FileFault;
 use crate::members::{JsonMembers, find};
+use crate::omissions::Omissions;
 
 /// The origin of a file's records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,17 +86,15 @@ impl fmt::Display for ForeignStore {
 
 /// Something that a user must know about a value or a record.
 ///
-/// A load must not leave anything out in silence. So it counts what it skips or cannot convert, and says so.
+/// A load counts what it cannot convert, and the records that hold no data. Skipped data is one of its [`Omissions`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Remark {
     NotFinite,
     StillWrapped,
     UnreadTypes,
     Deleted,
-    Design,
-    Local,
     NotFound,
-    LosingRevision,
+    Superseded,
     DroppedRevision,
     NoAncestry,
     NamedConflicts,
@@ -103,15 +102,18 @@ pub(crate) enum Remark {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Remarks(BTreeMap<Remark, u64>);
+pub(crate) struct Remarks {
+    counts: BTreeMap<Remark, u64>,
+    pub(crate) omissions: Omissions,
+}
 
 impl Remarks {
     pub(crate) fn count(&mut self, remark: Remark) {
-        *self.0.entry(remark).or_default() += 1;
+        *self.counts.entry(remark).or_default() += 1;
     }
 
     pub(crate) fn notes(&self) -> impl Iterator<Item = String> {
-        self.0.iter().map(|(remark, count)| format!("{}: {count}", remark.text()))
+        self.counts.iter().map(|(remark, count)| format!("{}: {count}", remark.text()))
     }
 }
 
@@ -122,10 +124,8 @@ impl Remark {
             Self::StillWrapped => "values that stay wrapped, because JSON has no such type",
             Self::UnreadTypes => "rows with extended JSON, which --format mongodb would unwrap",
             Self::Deleted => "deleted documents, skipped",
-            Self::Design => "design documents, skipped",
-            Self::Local => "local documents, skipped",
             Self::NotFound => "documents that the old server did not find, skipped",
-            Self::LosingRevision => "losing revisions, skipped",
+            Self::Superseded => "replaced or deleted revisions, skipped",
             Self::DroppedRevision => {
                 "documents that lose their _rev, which only a `revisions` table keeps"
             }

@@ -103,6 +103,8 @@ pub(crate) enum CliCommand {
     /// Read an item, or several from one view.
     Get(Get),
     /// Write an item, or load items from a file.
+    ///
+    /// A load exits with 4 if it leaves data of the file out, and names that data.
     Put(Put),
     /// Apply operations to an item, such as incrementing a counter or changing a document's fields.
     Patch(PatchArgs),
@@ -115,6 +117,8 @@ pub(crate) enum CliCommand {
     /// Print the changes of items in causal order.
     Changes(Changes),
     /// Write the items of a table to standard output, in a format that `put --from` loads.
+    ///
+    /// With --whole, it exits with 4 if it leaves data out, and names that data.
     Export(Export),
     Import(Import),
     /// List, create, alter and drop tables.

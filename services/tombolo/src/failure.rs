@@ -92,6 +92,16 @@ pub(crate) enum CliError {
     },
     #[error("{failed} of {seen} entries would not be written")]
     PartialDryRun { failed: u64, seen: u64, code: u8 },
+    /// A command has done all that it could, and has named the data that it left out.
+    #[error("the data named above was left out; the rest is complete")]
+    LeftOut,
+    #[error("the data named above would be left out")]
+    WouldLeaveOut,
+    #[error(
+        "restored {restored}, but it may lack the writes of backups that cannot be read: {}",
+        unreadable.join(", ")
+    )]
+    OlderBackup { restored: String, unreadable: Vec<String> },
     /// A server of an import answered with an error.
     #[error("{url} refused {what}: {error}")]
     RedisRefused { url: String, what: String, error: String },
@@ -238,6 +248,9 @@ impl CliError {
             Self::Refused(problem) if problem.code() == Some("allowance_exhausted") => 5,
             Self::Refused(ProblemReply { status: 400..=499, .. })
             | Self::Different { .. }
+            | Self::LeftOut
+            | Self::WouldLeaveOut
+            | Self::OlderBackup { .. }
             | Self::RedisRefused { .. }
             | Self::TableExists { .. }
             | Self::SpaceExists { .. }

@@ -155,7 +155,7 @@ impl DumpedRevision {
     ) -> Result<Option<Self>, FileFault> {
         let id = find_string(&document, ID).ok_or(FileFault::NoDocumentId)?;
         if id.starts_with("_local/") {
-            remarks.count(Remark::Local);
+            remarks.omissions.add("local documents", &id);
             return Ok(None);
         }
         if find(&document, "_conflicts").is_some() {
@@ -180,11 +180,27 @@ impl DumpedRevision {
             && (!self.is_deleted(), &self.rev) >= (!earlier.is_deleted(), &earlier.rev)
     }
 
-    pub(crate) fn reason_to_skip(&self, keeps_revisions: bool) -> Option<Remark> {
-        if self.is_deleted() {
-            return Some(Remark::Deleted);
+    /// Records that this revision has lost against `winner`. Only a live conflict holds data.
+    pub(crate) fn lose_to(&self, winner: &Self, remarks: &mut Remarks) {
+        let is_repeated = self.has_rev() && self.rev == winner.rev;
+        let is_replaced = self.is_listed && winner.is_listed || winner.descends_from(self);
+        if self.is_deleted() || is_repeated || is_replaced {
+            remarks.count(Remark::Superseded);
+        } else {
+            remarks.omissions.add("losing revisions", &self.id);
         }
-        (!keeps_revisions && self.id.starts_with("_design/")).then_some(Remark::Design)
+    }
+
+    /// Returns true if this winner becomes no item, and records why.
+    pub(crate) fn skip(&self, keeps_revisions: bool, remarks: &mut Remarks) -> bool {
+        if self.is_deleted() {
+            remarks.count(Remark::Deleted);
+        } else if !keeps_revisions && self.id.starts_with("_design/") {
+            remarks.omissions.add("design documents", &self.id);
+        } else {
+            return false;
+        }
+        true
     }
 
     /// Returns the document without its revisions.

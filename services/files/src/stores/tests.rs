@@ -101,11 +101,13 @@ fn a_table_without_revisions_gets_the_live_winners() {
         {"_id":"b","_rev":"2-y","_deleted":true,"_revisions":{"start":2,"ids":["y","x"]}}"#;
     assert_eq!(loaded(dump), r#"a={"n":1}"#);
     assert_eq!(
-        notes(dump)[1..4],
+        notes(dump)[1..],
         [
             "deleted documents, skipped: 1",
-            "design documents, skipped: 1",
-            "losing revisions, skipped: 3"
+            "replaced or deleted revisions, skipped: 2",
+            "documents that lose their _rev, which only a `revisions` table keeps: 1",
+            "design documents (1): _design/d",
+            "losing revisions (1): a"
         ]
     );
     assert_eq!(with_revisions(dump).split(' ').count(), 6);

@@ -32,13 +32,15 @@ pub(crate) struct BackupsArgs {
 /// A backup holds one space. Restore `default` first, and then each other space with --space and --config.
 ///
 /// Exits with 3 if there is no such backup or table. Exits with 4 if the target is not empty, the backup is
-/// another region's, or the new table exists.
+/// another region's, or the new table exists. It also exits with 4 after a restore that left data out, and names
+/// that data.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Restore {
     /// The backup: a directory on this machine, or `s3://BUCKET/PREFIX/NAME`.
     #[arg(long, value_name = "DIR|URL")]
     pub(crate) from: PathBuf,
-    /// Take the newest of the backups in the folder --from. One that cannot be read is skipped with a warning.
+    /// Take the newest of the backups in the folder --from. If that cannot be read, the command restores an
+    /// older one, and exits with 4.
     #[arg(long)]
     pub(crate) latest: bool,
     /// The data directory, which must be empty or absent. Defaults to `region.data_dir` of --config.
@@ -57,7 +59,8 @@ pub(crate) struct Restore {
     /// The name of the table to create. It may be the old name, if that table was dropped.
     #[arg(long = "as", value_name = "NEW", requires = "table", conflicts_with = "to")]
     pub(crate) new_name: Option<String>,
-    /// Load the items although NEW exists, to finish an interrupted restore. This overwrites items.
+    /// Load the items although NEW exists, to finish an interrupted restore. This overwrites items. Counters and
+    /// first writes stay, and the command exits with 4 if they differ from the backup.
     #[arg(long, requires = "table", conflicts_with = "to")]
     pub(crate) resume: bool,
 }

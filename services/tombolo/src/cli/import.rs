@@ -6,7 +6,7 @@ use clap::Args;
 
 /// Copy the keys of a running Redis server, with their TTLs, to a region's Redis listener.
 ///
-/// Keys of the same name are replaced. --token and --ca apply to the region. Exits with 4 if a key was not copied.
+/// Keys of the same name are replaced. --token and --ca apply to the region. Exits with 4 if data was not copied.
 /// Each space has its own listener. With --space, the command checks that --to serves that space.
 #[derive(Debug, Args)]
 pub(crate) struct Import {

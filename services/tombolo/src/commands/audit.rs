@@ -44,5 +44,5 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &AuditArgs) -> Result<
             plain(region)
         ));
     }
-    Ok(())
+    if pages.unreachable.is_empty() { Ok(()) } else { Err(CliError::Reported { code: 5 }) }
 }

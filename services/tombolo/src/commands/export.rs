@@ -5,16 +5,14 @@
 
 mod whole;
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _};
 
 use indicatif::ProgressBar;
 use serde_json::value::RawValue;
-use tombolo_bodies::whole::OmissionBody;
 use tombolo_datatypes::DataType;
 use tombolo_datatypes::JsonText;
-use tombolo_files::{Columns, FileItem, ItemContent, ItemExpiry, TextPosition};
+use tombolo_files::{Columns, FileItem, ItemContent, ItemExpiry, Omissions, TextPosition};
 
 pub(super) use self::whole::advise_upgrade;
 use super::tables;
@@ -23,9 +21,6 @@ use crate::cli::{Export, FileFormat};
 use crate::client::RestTarget;
 use crate::failure::CliError;
 use crate::output::{plain, print_note, progress};
-
-/// The number of keys that a note names.
-const EXAMPLES: usize = 10;
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Export) -> Result<(), CliError> {
     let separator = match arguments.format {
@@ -72,7 +67,11 @@ fn for_each_item(
     let has_default_ttl = definition.ttl_ms.is_some();
     let is_text = definition.r#type.parse().is_ok_and(DataType::is_text);
     if let Ok(data_type) = definition.r#type.parse() {
-        note_omissions(data_type, "export with --whole to keep those");
+        if let Some(omitted) = beside_values(data_type) {
+            print_note(&format!(
+                "only values are copied, without {omitted}; export with --whole to keep those"
+            ));
+        }
         if data_type.is_redis() && arguments.format != FileFormat::Json {
             let detail = "a redis table needs --format json, which keeps types and encodings";
             return Err(CliError::Usage { detail: detail.to_owned() });
@@ -113,15 +112,12 @@ fn check_text(item: &FileItem) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Warns if items of this type hold more than their values.
-pub(super) fn note_omissions(data_type: DataType, remedy: &str) {
-    if data_type.is_synced() {
-        let omitted = if data_type.is_text() {
-            "formatting, maps, XML and the ids of edits"
-        } else {
-            "attachments, deletions and revision ids"
-        };
-        print_note(&format!("only values are copied, without {omitted}; {remedy}"));
+/// Describes what items of this type hold beside their values.
+pub(super) fn beside_values(data_type: DataType) -> Option<&'static str> {
+    if data_type.is_text() {
+        Some("formatting, maps, XML and the ids of edits")
+    } else {
+        data_type.is_synced().then_some("attachments, deletions and revision ids")
     }
 }
 
@@ -165,29 +161,10 @@ pub(super) fn temporary(source: io::Error) -> CliError {
     CliError::Temporary { folder: std::env::temp_dir(), source }
 }
 
-/// The number and the first keys of the items that lose something, by what they lose.
-///
-/// No file can hold the losing values of a conflict. An export or a restore counts such items, and names the first.
-#[derive(Default)]
-pub(super) struct Omissions(BTreeMap<String, (usize, Vec<String>)>);
-
-impl Omissions {
-    pub(super) fn add(&mut self, what: &str, key: &str) {
-        let (count, keys) = self.0.entry(plain(what)).or_default();
-        *count += 1;
-        keys.extend((*count <= EXAMPLES).then(|| plain(key)));
+/// Names what a copy lacks, and fails if it lacks anything.
+pub(super) fn report_omissions(heading: &str, omissions: &Omissions) -> Result<(), CliError> {
+    for note in omissions.notes() {
+        print_note(&format!("{heading}: {}", plain(&note)));
     }
-
-    pub(super) fn add_all(&mut self, omitted: &[OmissionBody]) {
-        for OmissionBody { key, what } in omitted {
-            self.add(what, key);
-        }
-    }
-
-    pub(super) fn print(&self, heading: &str) {
-        for (what, (count, keys)) in &self.0 {
-            let more = if *count > EXAMPLES { ", …" } else { "" };
-            print_note(&format!("{heading}: {what} ({count}): {}{more}", keys.join(", ")));
-        }
-    }
+    if omissions.is_empty() { Ok(()) } else { Err(CliError::LeftOut) }
 }

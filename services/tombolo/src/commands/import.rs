@@ -59,7 +59,8 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Import) -> Result<(),
         None => databases(&mut source, &info)?,
     };
     let mut copier = Copier::new(source, target)?;
-    let ended = databases.into_iter().try_for_each(|it| copier.copy(it, to.database.unwrap_or(it)));
+    let ended =
+        databases.iter().copied().try_for_each(|it| copier.copy(it, to.database.unwrap_or(it)));
     let Copier { written, gone, failed, bar, .. } = copier;
     bar.finish_and_clear();
     cx.printer.line(&match cx.printer.format {
@@ -75,10 +76,28 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Import) -> Result<(),
         failure: Box::new(failure),
         advice: "The import is incomplete. Run the command again.".to_owned(),
     })?;
+    let count = |database| Some((database, hashes_with_expiring_fields(&info, database)?));
+    let expiring: Vec<_> = databases.into_iter().filter_map(count).collect();
+    for (database, hashes) in &expiring {
+        print_note(&format!(
+            "database {database}: the TTLs of single fields are not copied (hashes that have some: {hashes})"
+        ));
+    }
     if failed > 0 {
         return Err(CliError::PartialLoad { failed, seen: written + gone + failed, code: 4 });
     }
-    Ok(())
+    if expiring.is_empty() { Ok(()) } else { Err(CliError::LeftOut) }
+}
+
+/// Returns the number of hashes in `database` whose fields have TTLs of their own, if `info` shows any.
+fn hashes_with_expiring_fields(info: &str, database: u32) -> Option<u64> {
+    let prefix = format!("db{database}:");
+    let counts = info.lines().find_map(|line| line.strip_prefix(&prefix))?;
+    let mut counts = counts.split(',').filter_map(|count| count.split_once('='));
+    // Redis and Valkey name this count differently.
+    let (_, hashes) =
+        counts.find(|(name, _)| matches!(*name, "subexpiry" | "keys_with_volatile_items"))?;
+    hashes.parse().ok().filter(|hashes| *hashes > 0)
 }
 
 /// Returns the databases that `info` lists, or else those that the source can select.
@@ -94,4 +113,16 @@ fn databases(source: &mut RespConnection, info: &str) -> Result<Vec<u32>, CliErr
         }
     }
     Ok((0..DATABASES).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_ttls_of_hash_fields_are_noticed_in_each_database() {
+        let info = "db0:keys=2,subexpiry=0\r\ndb1:keys=9,subexpiry=3\r\ndb2:keys=1,expires=1\r\n";
+        let found = [0, 1, 2, 3].map(|database| hashes_with_expiring_fields(info, database));
+        assert_eq!(found, [None, Some(3), None, None]);
+    }
 }

@@ -8,6 +8,7 @@
 
 mod batch;
 mod dry_run;
+mod existing;
 mod lanes;
 mod parts;
 mod preview;
@@ -25,6 +26,7 @@ use tombolo_bodies::tables::TableBody;
 use tombolo_files::{ItemFile, SeenKeys};
 
 use self::batch::BatchWriter;
+use self::existing::ExistingItems;
 use self::lanes::Lanes;
 use self::progress::LoadProgress;
 use self::writer::{ItemWriter, WriteMode};
@@ -32,7 +34,7 @@ use super::CommandContext;
 use super::tables;
 use crate::cli::Put;
 use crate::failure::CliError;
-use crate::output::{self, print_note};
+use crate::output::{self, plain, print_note};
 
 /// The number of concurrent requests.
 pub(super) const JOBS: usize = 8;
@@ -56,8 +58,8 @@ pub(super) fn run(
         Some(table) => table,
         None => tables::fetch(cx, &arguments.table)?,
     };
-    check(arguments, &table, &mut source)?;
     let progress = LoadProgress::new(source.bar());
+    check(arguments, &table, &mut source, &progress)?;
     let read = send(cx, arguments, &table, &mut source, &progress);
     cx.printer.line(&progress.summary(cx.printer.format))?;
     read?;
@@ -78,7 +80,8 @@ fn send(
     let jobs = if cx.options.session.is_some() { 1 } else { JOBS };
     let single =
         ItemWriter { client: &cx.client, url: &cx.options.url, arguments, mode, has_default_ttl };
-    let writer = BatchWriter::new(single, progress);
+    let existing = ExistingItems::new(cx, &arguments.table, Some(table), progress);
+    let writer = BatchWriter::new(single, existing, progress);
     let read = thread::scope(|scope| {
         let mut lanes = Lanes::new((0..jobs).map(|_| {
             let (queue, batches) = sync_channel(1);
@@ -98,7 +101,12 @@ fn send(
 }
 
 /// The first pass: reads all items and refuses the file at the first fault.
-fn check(arguments: &Put, table: &TableBody, source: &mut ItemFile) -> Result<(), CliError> {
+fn check(
+    arguments: &Put,
+    table: &TableBody,
+    source: &mut ItemFile,
+    progress: &LoadProgress,
+) -> Result<(), CliError> {
     let mode = WriteMode::of(table);
     if table.r#type == "revisions" {
         source.keep_revisions();
@@ -123,6 +131,9 @@ fn check(arguments: &Put, table: &TableBody, source: &mut ItemFile) -> Result<()
     notes.dedup();
     for note in notes {
         source.bar().suspend(|| print_note(&note));
+    }
+    for note in items.omissions().notes() {
+        progress.leave_out(&plain(&note));
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! `restore --latest` takes the newest backup that can be read. It never guesses whose backup is meant.
 //!
-//! An older backup lacks writes. So it replaces a newer one only if that is known to be unreadable, and with a
-//! warning. An outage says nothing about a backup: the command waits, and then fails.
+//! An older backup lacks writes. So it replaces a newer one only if that is known to be unreadable, and the
+//! command then fails after the restore. An outage says nothing about a backup: the command waits, and then fails.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -41,7 +41,8 @@ struct LatestSearch<'a> {
     unanswered: Vec<(String, BackupFault)>,
     /// The folders without a manifest. Some stores list pruned ones for ever, so only newer ones cause a warning.
     unfinished: Vec<String>,
-    has_unreadable: bool,
+    /// The folders whose manifests cannot be read.
+    unreadable: Vec<String>,
 }
 
 /// Calls `restore_from` with one backup after the other, newest first, until one can be read.
@@ -53,25 +54,36 @@ pub(super) fn restore(
 ) -> Result<(), CliError> {
     let repository = source::repository(&arguments.from, settings)?;
     let mut search = LatestSearch::new(arguments, settings, space, &*repository)?;
-    while let Some(folder) = search.take_newest()? {
-        if search.has_unreadable {
+    // Each of these is newer than all remaining candidates.
+    let mut failed = Vec::new();
+    while let Some(Candidate { taken_at_ms, folder }) = search.take_newest()? {
+        if !(failed.is_empty() && search.unreadable.is_empty()) {
             print_note(&plain(&format!("taking {folder}, the newest of the other backups")));
         }
         let Err(error) = restore_from(&arguments.from.join(&folder)) else {
             for (folder, fault) in &search.unanswered {
                 note_skipped(folder, fault);
             }
-            return Ok(());
+            let may_be_newer = |folder: &&String| {
+                ScheduledName::parse(folder).is_none_or(|name| !name.is_before(taken_at_ms))
+            };
+            let newer = search.unreadable.iter().filter(may_be_newer).chain(&failed);
+            let unreadable: Vec<_> = newer.map(|folder| plain(folder)).collect();
+            if unreadable.is_empty() {
+                return Ok(());
+            }
+            return Err(CliError::OlderBackup { restored: plain(&folder), unreadable });
         };
         let Some(cause) = unreadable_because(&error) else { return Err(error) };
         // A bucket that has begun to refuse everything is no fault of this backup.
         repository.folders(RetryTime::Long).map_err(CliError::Repository)?;
-        search.skip(&folder, &BackupFault::Unreadable { cause });
+        note_skipped(&folder, &BackupFault::Unreadable { cause });
+        failed.push(folder);
     }
     let location = arguments.from.clone();
     let any = space.map_or("any region".to_owned(), |space| format!("space {space}"));
     let owner = search.wanted.unwrap_or(any);
-    if search.has_unreadable {
+    if !(failed.is_empty() && search.unreadable.is_empty()) {
         let location = location.display();
         return Err(CliError::Repository(anyhow!(
             "{location} holds no readable backup of {owner}"
@@ -135,7 +147,7 @@ impl<'a> LatestSearch<'a> {
             owners: BTreeSet::new(),
             unanswered: Vec::new(),
             unfinished: Vec::new(),
-            has_unreadable: false,
+            unreadable: Vec::new(),
         };
         for folder in repository.folders(RetryTime::Long).map_err(CliError::Repository)? {
             if let Err(outage) = search.read(&folder, RetryTime::Brief) {
@@ -171,7 +183,8 @@ impl<'a> LatestSearch<'a> {
                 if let BackupFault::Unavailable { .. } = fault {
                     return Err(fault);
                 }
-                self.skip(folder, &fault);
+                note_skipped(folder, &fault);
+                self.unreadable.push(folder.to_owned());
             }
         }
         Ok(())
@@ -183,17 +196,12 @@ impl<'a> LatestSearch<'a> {
             && is_space(owner) == self.space.is_some()
     }
 
-    fn skip(&mut self, folder: &str, fault: &BackupFault) {
-        self.has_unreadable = true;
-        note_skipped(folder, fault);
-    }
-
     fn may_be_newest(&self, folder: &str) -> bool {
         let known = ScheduledName::parse(folder).zip(self.candidates.last());
         known.is_none_or(|(name, newest)| !name.is_before(newest.taken_at_ms))
     }
 
-    fn take_newest(&mut self) -> Result<Option<String>, CliError> {
+    fn take_newest(&mut self) -> Result<Option<Candidate>, CliError> {
         while let Some(index) =
             self.unanswered.iter().rposition(|(folder, _)| self.may_be_newest(folder))
         {
@@ -218,6 +226,6 @@ impl<'a> LatestSearch<'a> {
             let detail = format!("{from} holds backups of {owners}; name one backup{advice}");
             return Err(CliError::Usage { detail });
         }
-        Ok(self.candidates.pop_last().map(|newest| newest.folder))
+        Ok(self.candidates.pop_last())
     }
 }

@@ -16,7 +16,7 @@ use super::source;
 use super::table_export::{self, ItemForm};
 use crate::cli::{Put, Restore};
 use crate::commands::load::whole::target;
-use crate::commands::{CommandContext, load};
+use crate::commands::{CommandContext, export, load};
 use crate::failure::CliError;
 
 /// The table that receives the items.
@@ -51,20 +51,23 @@ impl<'a> TargetTable<'a> {
         let file = scratch.path().join("items.ndjson");
         let form =
             if target::takes_imports(cx, self.name)? { ItemForm::Whole } else { ItemForm::Values };
-        let header = table_export::write(backup, table, &file, form)?;
+        let (header, omissions) = table_export::write(backup, table, &file, form)?;
         match &self.existing {
             Some(existing) => target::check(existing, &header)?,
             None => target::define(cx, self.name, &header)?,
         }
         let put = Put { table: self.name.to_owned(), ..Put::default() };
-        load::run(cx, &put, &file).map_err(|failure| {
-            let file = scratch.keep().join("items.ndjson");
-            let advice = format!(
+        let complete = export::report_omissions("not restored", &omissions);
+        let Err(failure) = load::run(cx, &put, &file) else { return complete };
+        let advice = if matches!(failure, CliError::LeftOut) {
+            "To get the skipped values, restore the table under another name too.".to_owned()
+        } else {
+            format!(
                 "Table {} is incomplete. Repeat the command with --resume, or drop the table. Line numbers refer to {}; delete that file afterwards.",
                 self.name,
-                file.display()
-            );
-            CliError::Advised { failure: Box::new(failure), advice }
-        })
+                scratch.keep().join("items.ndjson").display()
+            )
+        };
+        Err(CliError::Advised { failure: Box::new(failure), advice })
     }
 }

@@ -1,4 +1,4 @@
-//! Writes one table of a backup as `tombolo export --whole` would, and reports what such a file cannot hold.
+//! Writes one table of a backup as `tombolo export --whole` would, and collects what such a file cannot hold.
 
 use std::fs::File;
 use std::io::{BufWriter, Write as _};
@@ -9,7 +9,7 @@ use tombolo_datatypes::{ItemState, JsonText};
 use tombolo_files::whole::{
     ExportCursor, ExportHeader, ExportPage, ExportWriter, is_more_than_value,
 };
-use tombolo_files::{FileItem, ItemContent, ItemExpiry, TextPosition};
+use tombolo_files::{FileItem, ItemContent, ItemExpiry, Omissions, TextPosition};
 use tombolo_functions::QuickJs;
 use tombolo_replication::request::{Item, ItemValue};
 use tombolo_replication::{Function, ItemKey, TableDefinition};
@@ -19,7 +19,7 @@ use tombolo_storage::{KeyRange, View};
 use tombolo_text::Yrs;
 
 use super::source;
-use crate::commands::export::{self, Omissions};
+use crate::commands::export;
 use crate::failure::CliError;
 use crate::output::{print_note, with_spinner};
 
@@ -35,13 +35,13 @@ pub(super) enum ItemForm {
     Values,
 }
 
-/// Writes the items of the table `name` to `file`. Returns the table's definition and function.
+/// Writes the items of the table `name` to `file`. Returns the table's definition and function, and what the file lacks.
 pub(super) fn write(
     backup: &Path,
     name: &str,
     file: &Path,
     form: ItemForm,
-) -> Result<ExportHeader, CliError> {
+) -> Result<(ExportHeader, Omissions), CliError> {
     let copy = source::scratch()?;
     let failed = |error| CliError::Restore {
         from: backup.to_owned(),
@@ -75,12 +75,7 @@ pub(super) fn write(
         anyhow::Ok((header, omissions))
     });
     let failed = format!("cannot copy the table to {}", file.display());
-    let (header, omissions) = written.context(failed).map_err(CliError::Repository)?;
-    omissions.print("not restored");
-    if let ItemForm::Values = form {
-        export::note_omissions(table.shape.data_type, "upgrade all regions to keep those");
-    }
-    Ok(header)
+    written.context(failed).map_err(CliError::Repository)
 }
 
 /// Writes the items that were visible at `taken_at_ms`. The load counts those that have expired since.
@@ -136,6 +131,9 @@ fn write_values(
         let item =
             Item::at(ItemKey { table: table.id, key }, &state, table.shape.resolver, taken_at_ms);
         let key = item.id.key.as_str();
+        if let Some(omitted) = export::beside_values(table.shape.data_type) {
+            omissions.add(&format!("{omitted}, which need all regions upgraded"), key);
+        }
         if item.conflicts > 0 {
             omissions.add("the losing values of items with open conflicts", key);
         }

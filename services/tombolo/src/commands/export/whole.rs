@@ -1,29 +1,31 @@
 //! `tombolo export --whole` copies the region's pages into a file, and knows no data type.
 //!
-//! A failed export lacks its last line, so no load takes it for the whole table.
+//! A failed export lacks its last line, so no load takes it for the whole table. An export that
+//! only leaves parts of items out has that line, and fails after it.
 
 use indicatif::ProgressBar;
 use serde_json::{Value, json};
 use tombolo_bodies::resolvers::ResolverBody;
 use tombolo_bodies::whole::ExportPageBody;
+use tombolo_files::Omissions;
 use tombolo_files::whole::{ExportHeader, ExportWriter, LineHead, WHOLE_LINE_BYTES_MAX};
 
-use super::Omissions;
+use super::report_omissions;
 use crate::cli::RangeArgs;
 use crate::client::{RestCall, RestTarget};
 use crate::commands::{CommandContext, resolvers, scan};
 use crate::failure::CliError;
-use crate::output::{plain, print_note, progress};
+use crate::output::{print_note, progress};
 
 pub(super) fn run(cx: &mut CommandContext<'_>, items: &RangeArgs) -> Result<(), CliError> {
     let mut page = fetch(cx, items, None)?;
     let table_id = page.table_id.clone();
-    let source = function_source(cx, &page.definition);
+    let mut omissions = Omissions::default();
+    let source = function_source(cx, &page.definition, &mut omissions);
     let header = ExportHeader::new(&items.table, page.definition.take(), source);
     let mut writer = ExportWriter::begin(cx.printer.out(), &header)?;
     // A progress count would garble lines printed to the same terminal.
     let bar = if cx.printer.is_terminal() { ProgressBar::hidden() } else { progress(None) };
-    let mut omissions = Omissions::default();
     let mut last_key = String::new();
     let mut count = 0;
     loop {
@@ -49,8 +51,8 @@ pub(super) fn run(cx: &mut CommandContext<'_>, items: &RangeArgs) -> Result<(), 
         }
     }
     bar.finish_and_clear();
-    omissions.print("not exported");
-    Ok(writer.end(cx.printer.out())?)
+    writer.end(cx.printer.out())?;
+    report_omissions("not exported", &omissions)
 }
 
 fn fetch(
@@ -74,15 +76,17 @@ pub(in crate::commands) fn advise_upgrade(failure: CliError) -> CliError {
 }
 
 /// Returns the source of the table's resolver, if it has one and the token may read it.
-fn function_source(cx: &CommandContext<'_>, definition: &Value) -> Option<String> {
+fn function_source(
+    cx: &CommandContext<'_>,
+    definition: &Value,
+    omissions: &mut Omissions,
+) -> Option<String> {
     let name = definition["function"].as_str()?;
     match resolvers::send(cx, "GET", name).and_then(|reply| reply.read::<ResolverBody>()) {
         Ok(function) => function.source,
         Err(failure) => {
-            let name = plain(name);
-            print_note(&format!(
-                "not exported: the function {name}, so install it before a load: {failure}"
-            ));
+            print_note(&format!("cannot read the table's function: {failure}"));
+            omissions.add("the function, so install it before a load", name);
             None
         }
     }

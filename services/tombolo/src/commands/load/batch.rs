@@ -10,6 +10,7 @@ use tombolo_bodies::items::BatchResultBody;
 use tombolo_files::{FileItem, ItemContent, push_quoted};
 
 use super::dry_run;
+use super::existing::{ExistingItems, SkippedItem};
 use super::progress::LoadProgress;
 use super::retry::with_retries;
 use super::revisions::{RevisionWriter, is_revision};
@@ -25,16 +26,21 @@ const ENTRY_OVERHEAD_BYTES: usize = 96;
 #[derive(Debug)]
 pub(super) struct BatchWriter<'a> {
     single: ItemWriter<'a>,
+    existing: ExistingItems<'a>,
     progress: &'a LoadProgress,
     takes_batches: AtomicBool,
 }
 
 impl<'a> BatchWriter<'a> {
-    pub(super) fn new(single: ItemWriter<'a>, progress: &'a LoadProgress) -> Self {
+    pub(super) fn new(
+        single: ItemWriter<'a>,
+        existing: ExistingItems<'a>,
+        progress: &'a LoadProgress,
+    ) -> Self {
         // The regions agree on each global claim alone, so a batch of them would outlast its timeout.
         let are_claims = single.arguments.writing.global || single.mode == WriteMode::CreateBounded;
         let takes_batches = AtomicBool::new(!are_claims);
-        Self { single, progress, takes_batches }
+        Self { single, existing, progress, takes_batches }
     }
 
     /// Writes `items`, whose keys differ.
@@ -75,9 +81,20 @@ impl<'a> BatchWriter<'a> {
         }
         match with_retries(|| self.single.write(item), |pause| self.progress.continues_after(pause))
         {
+            Ok(ItemOutcome::Skipped) => self.skip(core::slice::from_ref(item)),
             Ok(outcome) => self.progress.wrote(item, outcome),
             Err(failure) => self.progress.failed(item.at, &failure),
         }
+    }
+
+    /// Counts `items` as skipped, and names those that differ from the table's.
+    fn skip(&self, items: &[FileItem]) {
+        let mut skipped = Vec::new();
+        for item in items {
+            self.progress.wrote(item, ItemOutcome::Skipped);
+            skipped.push(SkippedItem::new(item, self.single.mode));
+        }
+        self.existing.compare(&skipped);
     }
 
     /// Sends `items` once, and removes those whose outcome it has counted. Fails if any remain.
@@ -97,9 +114,11 @@ impl<'a> BatchWriter<'a> {
         });
         let results = results.collect::<Result<Vec<_>, CliError>>()?;
         let mut remaining = Ok(());
+        let mut skipped = Vec::new();
         for (item, (status, result)) in core::mem::take(items).into_iter().zip(results) {
             let problem = || CliError::Refused(ProblemReply::read(status, result.into()));
             match self.single.mode.outcome(status) {
+                Some(ItemOutcome::Skipped) => skipped.push(item),
                 Some(outcome) => self.progress.wrote(&item, outcome),
                 None if matches!(status, 429 | 503) => {
                     remaining = remaining.and_then(|()| Err(problem()));
@@ -108,6 +127,7 @@ impl<'a> BatchWriter<'a> {
                 None => self.progress.failed(item.at, &problem()),
             }
         }
+        self.skip(&skipped);
         remaining
     }
 
@@ -121,14 +141,10 @@ impl<'a> BatchWriter<'a> {
         let reply = client.send(RestCall::read_items(url, &arguments.table, keys, &[]))?;
         let current = reply.items(items.len())?.into_iter().map(|item| reply.parse(item.get()));
         let mut current = current.collect::<Result<Vec<_>, _>>()?.into_iter();
-        items.retain(|item| {
-            let is_redundant =
-                current.next().flatten().is_some_and(|current| mode.prefers(&current, item));
-            if is_redundant {
-                self.progress.wrote(item, ItemOutcome::Skipped);
-            }
-            !is_redundant
-        });
+        let is_redundant = |item: &mut FileItem| {
+            current.next().flatten().is_some_and(|current| mode.prefers(&current, item))
+        };
+        self.skip(&items.extract_if(.., is_redundant).collect::<Vec<_>>());
         Ok(())
     }
 

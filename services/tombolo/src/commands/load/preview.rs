@@ -26,7 +26,7 @@ pub(super) fn show(
     let progress = LoadProgress::new(source.bar());
     match tables::fetch(cx, &arguments.table) {
         Ok(table) => {
-            check(arguments, &table, source)?;
+            check(arguments, &table, source, &progress)?;
             if has_dry_runs(cx, &progress)? {
                 send(cx, arguments, &table, source, &progress)?;
             } else {
@@ -47,12 +47,7 @@ pub(super) fn show(
     let first = first.collect::<Result<Vec<_>, _>>()?;
     source.bar().finish_and_clear();
     print(cx, &first, &progress)?;
-    progress.outcome().map_err(|failure| match failure {
-        CliError::PartialLoad { failed, seen, code } => {
-            CliError::PartialDryRun { failed, seen, code }
-        }
-        failure => failure,
-    })
+    progress.foreseen_outcome()
 }
 
 fn has_dry_runs(cx: &CommandContext<'_>, progress: &LoadProgress) -> Result<bool, CliError> {

@@ -13,7 +13,7 @@ use crate::cli::OutputFormat;
 use crate::failure::CliError;
 use crate::output::{plain, print_note};
 
-/// The most failures, and the most skipped keys, that are reported individually.
+/// The most skipped keys that the summary lists.
 const REPORTED_MAX: u64 = 10;
 
 /// The counters that the writer threads share.
@@ -26,6 +26,8 @@ pub(super) struct LoadProgress {
     expired: AtomicU64,
     skipped: AtomicU64,
     skipped_keys: Mutex<Vec<String>>,
+    /// True if data was left out, although no write has failed.
+    has_omissions: AtomicBool,
     failed: AtomicU64,
     /// The largest exit code of the failures; 0 without any.
     code: AtomicU8,
@@ -46,6 +48,7 @@ impl LoadProgress {
             expired: AtomicU64::new(0),
             skipped: AtomicU64::new(0),
             skipped_keys: Mutex::default(),
+            has_omissions: AtomicBool::new(false),
             failed: AtomicU64::new(0),
             code: AtomicU8::new(0),
             is_stopped: AtomicBool::new(false),
@@ -118,11 +121,15 @@ impl LoadProgress {
     }
 
     fn count_failed(&self, code: u8, reason: &str) {
-        let reported = self.failed.fetch_add(1, Ordering::Relaxed);
+        self.failed.fetch_add(1, Ordering::Relaxed);
         self.code.fetch_max(code, Ordering::Relaxed);
-        if reported < REPORTED_MAX {
-            self.bar.suspend(|| print_note(reason));
-        }
+        self.bar.suspend(|| print_note(reason));
+    }
+
+    /// Names data of the file that the table will lack. The load goes on, and fails at its end.
+    pub(super) fn leave_out(&self, what: &str) {
+        self.has_omissions.store(true, Ordering::Relaxed);
+        self.bar.suspend(|| print_note(&format!("not loaded: {what}")));
     }
 
     pub(super) fn written(&self) -> u64 {
@@ -171,12 +178,13 @@ impl LoadProgress {
         )
     }
 
-    /// Fails if any item was not written.
+    /// Fails if any item was not written, or any data was left out.
     pub(super) fn outcome(&self) -> Result<(), CliError> {
         let failed = &self.failed;
         let seen = &self.seen;
         let stopped_at = *self.stopped_at.lock().unwrap_or_else(PoisonError::into_inner);
         match self.code.load(Ordering::Relaxed) {
+            0 if self.has_omissions.load(Ordering::Relaxed) => Err(CliError::LeftOut),
             0 => Ok(()),
             code if let Some(at) = stopped_at => Err(CliError::Stopped { at: at.of_item(), code }),
             code => Err(CliError::PartialLoad {
@@ -185,6 +193,17 @@ impl LoadProgress {
                 code,
             }),
         }
+    }
+
+    /// Works like [`Self::outcome`], in the words of a dry run.
+    pub(super) fn foreseen_outcome(&self) -> Result<(), CliError> {
+        self.outcome().map_err(|failure| match failure {
+            CliError::PartialLoad { failed, seen, code } => {
+                CliError::PartialDryRun { failed, seen, code }
+            }
+            CliError::LeftOut => CliError::WouldLeaveOut,
+            failure => failure,
+        })
     }
 }
 

@@ -19,6 +19,7 @@ use tombolo_replication::request::ENTRIES_MAX;
 pub(super) use self::sender::outcome_of;
 use self::sender::{LineBatch, LineSender};
 use super::JOBS;
+use super::existing::ExistingItems;
 use super::progress::LoadProgress;
 use crate::cli::{OutputFormat, Put};
 use crate::commands::CommandContext;
@@ -72,7 +73,9 @@ pub(super) fn run(
     let jobs = if cx.options.session.is_some() { 1 } else { JOBS };
     let dry_run = arguments.loading.dry_run.then_some(&header.definition);
     let url = &cx.options.url;
-    let sender = LineSender { client: &cx.client, url, arguments, dry_run, progress: &progress };
+    let existing = ExistingItems::new(cx, name, existing.as_ref(), &progress);
+    let sender =
+        LineSender { client: &cx.client, url, arguments, dry_run, existing, progress: &progress };
     let read = thread::scope(|scope| {
         let spawn = |_| {
             let (lane, batches) = sync_channel(0);
@@ -86,12 +89,7 @@ pub(super) fn run(
     if dry_run.is_some() {
         read?;
         report_dry_run(cx, progress.written())?;
-        return progress.outcome().map_err(|failure| match failure {
-            CliError::PartialLoad { failed, seen, code } => {
-                CliError::PartialDryRun { failed, seen, code }
-            }
-            failure => failure,
-        });
+        return progress.foreseen_outcome();
     }
     cx.printer.line(&progress.summary(cx.printer.format))?;
     read.and(progress.outcome())

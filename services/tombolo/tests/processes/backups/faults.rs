@@ -164,7 +164,7 @@ fn unreadable_and_locked_backups_in_a_bucket_stop_nothing() {
     bucket.fail(&format!("GET {archived}/state"), Answer(403, "InvalidObjectState"), ALWAYS);
     bucket.fail(&format!("GET {encrypted}"), Answer(400, "KMS.DisabledException"), ALWAYS);
     assert_eq!(count_listed(a, URL), 3);
-    let restored = warned(restore_latest(a, URL));
+    let restored = restore_latest(a, URL).expect(4);
     assert_eq!(restored.json()["items"], 3);
     for skipped in [archived, encrypted] {
         assert!(restored.errors.contains(&format!("skipping {skipped}")), "{restored:?}");
@@ -197,7 +197,7 @@ fn the_latest_backup_of_a_directory_is_the_newest_readable_one() {
     fs::remove_file(unopenable.join("manifest")).unwrap();
     fs::create_dir(unopenable.join("manifest")).unwrap();
     assert_eq!(count_listed(a, old.to_str().unwrap()), 2);
-    let restored = warned(restore_latest(a, old.to_str().unwrap()));
+    let restored = restore_latest(a, old.to_str().unwrap()).expect(4);
     assert_eq!(restored.json()["items"], 1);
     assert_eq!(restored.errors.matches("warning: skipping").count(), 3, "{restored:?}");
 

@@ -98,6 +98,9 @@ fn a_table_restore_keeps_siblings_and_names_what_it_leaves_out() {
     control("resume");
     cluster.converge();
     back_up(a, &backup);
+    let export = run(a, "export last_write_wins --whole", 4);
+    assert!(export.errors.contains("open conflicts (1): k"), "{export:?}");
+    assert!(export.out.ends_with("{\"tombolo_end\":{\"lines\":1}}\n"), "{export:?}");
     for (name, omitted) in
         tables.into_iter().zip([Some("open conflicts (1): k"), None, Some("resolved (1): k")])
     {
@@ -106,7 +109,8 @@ fn a_table_restore_keeps_siblings_and_names_what_it_leaves_out() {
         if name == "custom" {
             run(a, "resolvers delete f", 0);
         }
-        let notes = restore(a, &backup, &format!("--table {name} --as {name}"), 0).errors;
+        let code = if omitted.is_some() { 4 } else { 0 };
+        let notes = restore(a, &backup, &format!("--table {name} --as {name}"), code).errors;
         assert!(
             omitted.map_or(!notes.contains("not restored"), |it| notes.contains(it)),
             "{notes}"
@@ -116,7 +120,7 @@ fn a_table_restore_keeps_siblings_and_names_what_it_leaves_out() {
 
     // An absent region does not prevent a restore.
     cluster.at_mut("c").stop();
-    restore(cluster.at("a"), &backup, "--table custom --as copy", 0);
+    restore(cluster.at("a"), &backup, "--table custom --as copy", 4);
     assert_eq!(cluster.at("a").value("copy", "k"), json!(["a", "b"]));
 }
 
@@ -140,6 +144,14 @@ fn a_table_restore_keeps_deadlines_and_resumes_only_on_request() {
     restore(a, &backup, "--table notes --as half --resume", 2);
     restore(a, &backup, "--table hits --as half --resume", 0);
     assert_eq!(content(a, "half"), content(a, "hits"));
+
+    // The application has defined a dropped table again, and counts on.
+    a.define("again", "counter");
+    a.increment("again", "x", 1);
+    let errors = restore(a, &backup, "--table hits --as again --resume", 4).errors;
+    assert!(errors.contains("not loaded: 5 for key \"x\"; the table keeps 1\n"), "{errors}");
+    assert!(!errors.contains("is incomplete"), "{errors}");
+    assert_eq!([a.value("again", "x"), a.value("again", "y")], [1, 5]);
 
     restore(a, root.path(), "--latest --table notes --as new", 0);
     let [old, new] = ["notes", "new"].map(|table| {

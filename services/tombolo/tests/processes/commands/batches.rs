@@ -99,7 +99,7 @@ fn batches_keep_the_rules_of_each_kind_of_table() {
             .collect::<String>()
     };
     for (table, definition, flags, replaced, skipped, refused) in [
-        ("plain", "register", "-w 2", 64, 0, 0),
+        ("plain", "register", "-w 2", 64, 0_u64, 0),
         ("homed", "register --home b --acks semi_sync", "", 64, 0, 0),
         ("absent", "register", "--if-absent", 0, 0, 64),
         ("counter", "counter", "", 0, 64, 0),
@@ -111,7 +111,12 @@ fn batches_keep_the_rules_of_each_kind_of_table() {
         let load = format!("put {table} --from - -o json {flags}");
         let load: Vec<_> = load.split_whitespace().collect();
         assert_eq!(CliRun::with_input(a, &load, &file(|_| 40)).expect(0).json()["created"], 64);
-        let again = CliRun::with_input(a, &load, &file(|nth| nth)).json();
+        let again = CliRun::with_input(a, &load, &file(|nth| nth));
+        // Only k40 exists with an equal value.
+        let named =
+            again.errors.matches("for key").count() + again.errors.matches(": line ").count();
+        assert_eq!(named as u64, skipped.max(1) - 1 + refused, "{again:?}");
+        let again = again.expect(if named > 0 { 4 } else { 0 }).json();
         let counts = ["replaced", "left_as_they_were", "not_written"];
         let counts = counts.map(|name| again[name].as_u64().unwrap_or(0));
         assert_eq!(counts, [replaced, skipped, refused], "{table}");

@@ -218,7 +218,10 @@ fn a_losing_value_is_skipped_without_a_conflict() {
         let load = ["put", resolver, "--from", "-"];
         CliRun::with_input(a, &load, r#"{"a":5,"b":5,"c":5}"#).expect(0);
         for _ in 0..2 {
-            let loaded = CliRun::with_input(a, &load, r#"{"a":5.0,"b":4,"c":6}"#).expect(0);
+            let loaded = CliRun::with_input(a, &load, r#"{"a":5.0,"b":4,"c":6}"#).expect(4);
+            let named: Vec<_> = loaded.errors.lines().filter(|it| it.contains("for key")).collect();
+            let ending = format!("for key \"{kept}\"; the table keeps 5");
+            assert!(named.len() == 1 && named[0].ends_with(&ending), "{loaded:?}");
             assert!(loaded.out.contains("skipped because they already exist: a, "), "{loaded:?}");
         }
         assert_eq!(a.value(resolver, kept), 5);

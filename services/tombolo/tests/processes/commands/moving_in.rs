@@ -55,6 +55,10 @@ fn a_region_keeps_the_digits_and_the_revisions_of_an_export() {
     assert_eq!(ann["_revisions"], revisions);
     assert_eq!(ann["_conflicts"], json!(["1-c"]));
     assert_eq!(ann["_attachments"]["note"]["length"], 2);
+
+    let plain = load(a, "document", &[], &dump).expect(4);
+    assert!(plain.errors.contains("not loaded: losing revisions (1): ann\n"), "{plain:?}");
+    assert_eq!(plain.json()["written"], 1);
 }
 
 #[test]
@@ -91,6 +95,7 @@ fn a_dry_run_refuses_what_the_load_refuses_and_writes_nothing() {
         noted(&load(a, "counter", &["--dry-run"], r#"{"good":1}"#), "1 would be skipped")["would_write"],
         0
     );
+    load(a, "counter", &["--dry-run"], r#"{"good":2}"#).expect(4);
     let many: serde_json::Map<_, _> = (0..40).map(|nth| (nth.to_string(), json!(true))).collect();
     let dry = load(a, "flag", &["--dry-run"], &json!(many).to_string()).expect(0);
     assert_eq!(dry.json()["would_write"], 40);

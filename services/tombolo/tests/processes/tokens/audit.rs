@@ -64,7 +64,7 @@ fn the_log_merges_all_regions_in_pages_and_outlasts_a_kill() {
 
     cluster.at_mut("b").kill();
     let partial = CliRun::at(cluster.at("a"), &["audit"]);
-    assert_eq!((partial.code, partial.lines().len()), (0, 1 + 5), "{partial:?}");
+    assert_eq!((partial.code, partial.lines().len()), (5, 1 + 5), "{partial:?}");
     assert!(partial.errors.contains("b is unreachable"), "{partial:?}");
     cluster.at_mut("b").start();
     cluster.wait_connected();

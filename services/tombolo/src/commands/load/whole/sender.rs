@@ -6,10 +6,13 @@ use std::sync::mpsc::Receiver;
 
 use serde_json::{Value, json};
 use tombolo_bodies::whole::{ImportBody, ImportResultBody};
+use tombolo_datatypes::JsonText;
 use tombolo_files::TextPosition;
 
 use crate::cli::Put;
 use crate::client::{Address, CliClient, ProblemReply, RestCall, RestTarget};
+use crate::commands::item_row::ListedItem;
+use crate::commands::load::existing::{ExistingItems, SkippedItem};
 use crate::commands::load::progress::LoadProgress;
 use crate::commands::load::retry::with_retries;
 use crate::commands::load::writer::ItemOutcome;
@@ -31,6 +34,7 @@ pub(super) struct LineSender<'a> {
     pub(super) arguments: &'a Put,
     /// The table's definition, if the region must only check the lines.
     pub(super) dry_run: Option<&'a Value>,
+    pub(super) existing: ExistingItems<'a>,
     pub(super) progress: &'a LoadProgress,
 }
 
@@ -46,6 +50,24 @@ impl LineBatch {
     pub(super) fn add(&mut self, at: TextPosition, key: String, text: &str) {
         self.text.extend([if self.lines.is_empty() { "" } else { "," }, text]);
         self.lines.push((at, key));
+    }
+
+    /// Returns the values that the region has skipped. It skips other lines only if the item holds them already.
+    fn skipped(&self, results: &[ImportResultBody]) -> Result<Vec<SkippedItem>, CliError> {
+        let is_skipped =
+            |result: &ImportResultBody| matches!(outcome_of(result), Ok(ItemOutcome::Skipped));
+        if !results.iter().any(is_skipped) {
+            return Ok(Vec::new());
+        }
+        let array = format!("[{}]", self.text);
+        let lines: Vec<ListedItem<'_>> = serde_json::from_str(&array)
+            .map_err(|error| CliError::Input { what: "a line".to_owned(), source: error.into() })?;
+        let skipped = lines.into_iter().zip(results).filter(|(_, result)| is_skipped(result));
+        let values = skipped.filter_map(|(line, _)| {
+            let value = JsonText::from_checked(line.value?.get());
+            Some(SkippedItem { key: line.key, value, floor: line.floor })
+        });
+        Ok(values.collect())
     }
 }
 
@@ -86,7 +108,7 @@ impl LineSender<'_> {
         }
     }
 
-    /// Returns the result of each line.
+    /// Returns the result of each line, and names the skipped values that the table lacks.
     fn send(&self, batch: &LineBatch) -> Result<Vec<ImportResultBody>, CliError> {
         let Put { table, writing, .. } = self.arguments;
         let target = RestTarget::table(table).segment("import").with_all(&writing.parameters());
@@ -100,6 +122,7 @@ impl LineSender<'_> {
             let detail = format!("expected {} results, found {}", batch.lines.len(), results.len());
             return Err(CliError::BadResponse { url: "the import".to_owned(), detail });
         }
+        self.existing.compare(&batch.skipped(&results)?);
         Ok(results)
     }
 }
