@@ -42,6 +42,17 @@ impl Change {
     pub fn deltas(&self) -> &[ItemDelta] {
         if let Body::Items(deltas) = &self.body { deltas } else { &[] }
     }
+
+    /// Returns true if its author had applied `other`.
+    pub(crate) fn has_seen(&self, other: &Dot) -> bool {
+        let is_own = other.replica == self.dot.replica && other.seq < self.dot.seq;
+        is_own || self.deps.contains(other)
+    }
+
+    /// Returns true if its author had applied all of `horizon`.
+    pub fn has_seen_all(&self, horizon: &VersionVector) -> bool {
+        horizon.iter().all(|(replica, seq)| self.has_seen(&Dot::new(replica, seq)))
+    }
 }
 
 /// The effect of a change.

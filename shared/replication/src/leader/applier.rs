@@ -93,7 +93,7 @@ impl Applier {
         }
         // An agreed change touches no item, so it cannot bring a removed one back.
         let is_agreed = dot.replica.is_agreed() && !matches!(change.body, Body::Items(_));
-        if !is_agreed && !has_seen_all(change, self.horizon()) {
+        if !is_agreed && !change.has_seen_all(self.horizon()) {
             return Err(ApplyError::BeforeHorizon { dot });
         }
         let mut applied = AppliedChange { is_new: true, ..AppliedChange::default() };
@@ -149,7 +149,7 @@ impl Applier {
                     let table = self.catalog.by_id(&item.table);
                     table.is_some_and(|table| table.shape.data_type != item.delta.body.data_type())
                 };
-                let has_seen = |other: &Dot| has_seen(change, other);
+                let has_seen = |other: &Dot| change.has_seen(other);
                 if items.iter().any(is_of_another_type) {
                     Some(QuarantineReason::WrongType)
                 } else if items.iter().all(|item| item.delta.references_only(has_seen)) {
@@ -165,7 +165,7 @@ impl Applier {
             Body::Install(function) => (!self.catalog.has_room_for(&function.name))
                 .then_some(QuarantineReason::TooManyTables),
             Body::Collect(horizon, _) => {
-                (!has_seen_all(change, horizon)).then_some(QuarantineReason::Unseen)
+                (!change.has_seen_all(horizon)).then_some(QuarantineReason::Unseen)
             }
             Body::Redefine(_)
             | Body::RedefineMany(_)
@@ -293,16 +293,4 @@ impl Applier {
     pub(super) fn drop_table(&mut self, table: &TableId) {
         Arc::make_mut(&mut self.catalog).remove(table);
     }
-}
-
-/// Returns true if the author of `change` had applied `other`.
-fn has_seen(change: &Change, other: &Dot) -> bool {
-    let Change { dot, deps, .. } = change;
-    let is_own = other.replica == dot.replica && other.seq < dot.seq;
-    is_own || deps.contains(other)
-}
-
-/// Returns true if the author of `change` had applied all of `horizon`.
-fn has_seen_all(change: &Change, horizon: &VersionVector) -> bool {
-    horizon.iter().all(|(replica, seq)| has_seen(change, &Dot::new(replica, seq)))
 }
