@@ -18,6 +18,7 @@ pub use tombolo_replication::request::Shortfall;
 
 pub(crate) use self::request::LINK_PAUSED;
 pub use self::request::{ForwardReply, IndexError, Obstacle, RequestError};
+use crate::status::health::Impairment;
 
 /// The reason why a region did not start.
 #[derive(Debug, thiserror::Error)]
@@ -120,6 +121,9 @@ pub enum SubmitError {
     /// The disk is full. Nothing was done.
     #[error("the disk is full; writes are refused until space is freed")]
     StorageFull,
+    /// The region has stopped taking writes, although its storage works. Nothing was done.
+    #[error("this region takes no writes: {0}; use another region")]
+    WritesStopped(Impairment),
     /// The region's database is away, or this node has lost the lease. Nothing was done.
     #[error(transparent)]
     Database(#[from] DatabaseError),

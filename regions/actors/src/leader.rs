@@ -152,6 +152,8 @@ pub(crate) struct LeaderActor {
     /// The closed group that waits for the disk.
     pending_group: Option<PendingGroup>,
     is_flush_scheduled: bool,
+    /// The timer that retries postponed announcements.
+    announcement_retry: Option<SpawnHandle>,
     stopping: Option<oneshot::Sender<()>>,
     is_failed: bool,
     /// True during a state transfer.
@@ -215,6 +217,7 @@ impl LeaderActor {
             group: OpenGroup::default(),
             pending_group: None,
             is_flush_scheduled: false,
+            announcement_retry: None,
             stopping: None,
             is_failed: false,
             is_catching_up: parts.is_catching_up,
@@ -233,6 +236,12 @@ impl LeaderActor {
 
     /// Returns the reason why writes are refused now, if any.
     fn admission_error(&self) -> Option<SubmitError> {
+        let write_stop = || self.journal.health.write_stop().map(SubmitError::WritesStopped);
+        self.commit_error().or_else(write_stop)
+    }
+
+    /// Works like [`Self::admission_error`], for work that goes on while only the region's own writes are stopped.
+    fn commit_error(&self) -> Option<SubmitError> {
         if let Err(cause) = self.journal.health.check_lease() {
             Some(cause.into())
         } else if self.is_failed {

@@ -224,7 +224,7 @@ fn may_prune(actors: &Actors, member: RegionId) -> bool {
     let link = actors.links.get(&member);
     let disconnected_ms = link.and_then(|link| link.health().disconnected_ms());
     let is_expected = disconnected_ms.is_some_and(|away_ms| away_ms < TAKEOVER_MS);
-    (is_expected || actors.replicas.is_usable(member)) && !actors.replicas.is_blocked(member)
+    (is_expected || actors.replicas.is_usable(member)) && !actors.replicas.refuses_writes(member)
 }
 
 fn reaches_all_members(actors: &Actors) -> bool {

@@ -7,5 +7,7 @@ pub(crate) mod membership_status;
 pub(crate) mod membership_view;
 pub mod metrics;
 pub(crate) mod observer;
+pub(crate) mod outage_limit;
+pub(crate) mod refusals;
 pub(crate) mod spaces;
 pub(crate) mod transfer_status;

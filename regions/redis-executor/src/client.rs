@@ -119,9 +119,8 @@ impl<F: Frontend> RedisClient<F> {
 
     /// Works like [`Self::execute`] on any database, without a look at the watched keys. It takes at least one unit.
     pub async fn execute_unwatched(&mut self, pipeline: &mut Pipeline) -> Vec<Reply> {
-        // A full disk refuses a pipeline with any write. Single units let its reads succeed.
-        let is_full = self.executor.region.is_storage_full();
-        let units = if is_full { 1 } else { pipeline.units().len() };
+        // A region that takes no writes refuses a pipeline with any write. Single units let its reads succeed.
+        let units = if self.executor.region.refuses_writes() { 1 } else { pipeline.units().len() };
         let replies = match self.try_execute(pipeline.first(units)).await {
             Ok(replies) => replies,
             Err(error) => vec![error; units],

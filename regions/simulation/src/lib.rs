@@ -66,6 +66,8 @@ mod wire;
 mod world;
 #[cfg(test)]
 mod write_pipeline;
+#[cfg(test)]
+mod write_stops;
 
 pub use self::strategies::Weakening;
 pub use campaign::{

@@ -14,6 +14,7 @@ use tombolo_datatypes::{DataType, JsonText, Operation};
 use tombolo_region::host::enter;
 use tombolo_region::{
     Client, ClientContext, ConfirmationScope, Guarantees, LinkState, LinkStatus, Region,
+    RequestError,
 };
 use tombolo_replication::leader::{TableCommand, TableOperation};
 use tombolo_replication::read_router::Hop;
@@ -133,6 +134,21 @@ impl Cluster {
         old.end();
     }
 
+    /// Stops a region, and starts it in a new process.
+    pub(crate) fn restart(&mut self, at: RegionIndex) {
+        let old = self.regions[at].clone();
+        let settings = old.settings().clone();
+        self.run_all([(at, async move { old.stop().await })]);
+        let process = self.replace_process(at, &WorldPlan::single(1, 1));
+        let disk = self.disks[at].clone();
+        let mut started = self.run_all([(at, async move {
+            disk.process_end();
+            process.end();
+            Region::start_on(Arc::new(disk.for_this_process()), settings).await.unwrap()
+        })]);
+        self.regions[at] = started.remove(0);
+    }
+
     /// Runs each task in its region, all at once.
     pub(crate) fn run_all<T: 'static>(
         &self,
@@ -194,6 +210,15 @@ impl Cluster {
 
     /// Writes a new item of 100 bytes in each of `writers`, and waits for `w` copies.
     pub(crate) fn put(&mut self, writers: impl IntoIterator<Item = RegionIndex>, w: usize) {
+        self.try_put(writers, w).unwrap();
+    }
+
+    /// Works like [`Self::put`], and returns the first error.
+    pub(crate) fn try_put(
+        &mut self,
+        writers: impl IntoIterator<Item = RegionIndex>,
+        w: usize,
+    ) -> Result<(), RequestError> {
         let puts = writers.into_iter().map(|at| {
             let [key, value @ ..] =
                 [(); 8].map(|()| format!("{:014x}", self.random.next_u64() >> 8));
@@ -211,11 +236,11 @@ impl Cluster {
             (at, async move {
                 let mut context = ClientContext::new(Hop::First, Session::new());
                 let options = WriteOptions { guarantees, ..WriteOptions::default() };
-                Client::new(&region, &mut context).write(&[write], &options).await.unwrap();
+                Client::new(&region, &mut context).write(&[write], &options).await.map(drop)
             })
         });
         let puts: Vec<_> = puts.collect();
-        self.run_all(puts);
+        self.run_all(puts).into_iter().collect()
     }
 
     pub(crate) fn links(&self, at: RegionIndex) -> Vec<LinkStatus> {

@@ -57,6 +57,7 @@ pub use records::outage::mark_running;
 pub use records::paused_links::PausedLinks;
 pub use records::pending_transfer::PendingTransfer;
 pub use records::reauthored::{ReauthoredReader, ReauthoredWriter};
+pub use records::refused_writes::RefusedWrites;
 pub use records::removal::Removal;
 pub use records::{applied_at, audit, token_file, voter_record};
 pub use state::redb_backend::{RedbBackend, WriteBufferOptions};

@@ -13,6 +13,7 @@ pub(crate) mod outage;
 pub(crate) mod paused_links;
 pub(crate) mod pending_transfer;
 pub(crate) mod reauthored;
+pub(crate) mod refused_writes;
 pub(crate) mod removal;
 pub(crate) mod small_file;
 pub mod token_file;

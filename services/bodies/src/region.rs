@@ -69,7 +69,8 @@ pub struct RegionBody {
     #[serde(default)]
     #[cfg_attr(feature = "openapi", schema(required))]
     pub catching_up: bool,
-    /// Why it cannot be a home region: `disk_full`, `disk_stalled`, `out_of_descriptors` or `stopping`.
+    /// Why it cannot be a home region: `disk_full`, `disk_stalled`, `out_of_descriptors`, `stopping`, `writes_refused` or
+    /// `too_many_incarnations`.
     #[cfg_attr(feature = "openapi", schema(required))]
     pub impairment: Option<String>,
     #[serde(default)]

@@ -104,6 +104,14 @@ fn a_fault_of_one_region_is_named() {
         ),
         (json!({"impairment": "disk_stalled"}), "b has a disk that does not respond"),
         (
+            json!({"impairment": "writes_refused"}),
+            "b runs on a forked or outdated copy of its data, and takes no writes",
+        ),
+        (
+            json!({"impairment": "too_many_incarnations"}),
+            "b has restarted too often while a member is unreachable, and takes no writes",
+        ),
+        (
             json!({"exceptions": [{"dot": "a:1", "reason": "malformed"}]}),
             "b has set aside 1 change that it could not apply",
         ),

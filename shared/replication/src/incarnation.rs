@@ -5,10 +5,12 @@
 //! it knows.
 
 mod continuity;
+mod limit;
 
 use tombolo_causality::{ReplicaId, VersionVector};
 
 pub use self::continuity::Continuity;
+pub use self::limit::{OUTAGE_INCARNATIONS_MAX, exceeds_outage_limit};
 use crate::{RunningHash, StreamPosition};
 
 /// One peer's evidence about the stream of a starting region.

@@ -36,6 +36,8 @@ use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::metrics::RegionMetrics;
 use crate::status::observer::ObserverSlot;
+use crate::status::outage_limit::OutageLimit;
+use crate::status::refusals::Refusals;
 use crate::status::transfer_status::TransferStatus;
 
 /// Creates the parts with the current view and tokens of `follower`. The caller keeps both up to date.
@@ -75,7 +77,13 @@ pub(crate) fn actors(
         transfer: &transfer,
         observer_slot: &observer_slot,
         agreement: &AgreementHandle::new(&settings, voter, &links, &disk)?.0,
-        health: &Arc::new(RegionHealth::new(&disk_space, None, settings.replication.silence_max)),
+        health: &Arc::new(RegionHealth::new(
+            &disk_space,
+            None,
+            settings.replication.silence_max,
+            Refusals::new(disk.clone(), None),
+            OutageLimit::new(own, &views, 0),
+        )),
         feed: Arc::new(FeedStatus::new(&settings)),
         transition_slot: Arc::default(),
         home_clock: links.home_clock(settings.leader.clock_skew_max),

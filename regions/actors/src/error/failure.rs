@@ -73,6 +73,7 @@ impl SubmitError {
         let code = match self {
             Self::Overloaded => ErrorCode::Overloaded,
             Self::StorageFull => ErrorCode::StorageFull,
+            Self::WritesStopped(_) => ErrorCode::NotReady,
             Self::Database(_) => ErrorCode::StorageUnavailable,
             Self::ClockAhead => ErrorCode::ClockAhead,
             Self::Starting => ErrorCode::Starting,

@@ -41,7 +41,7 @@ impl<'a> Health<'a> {
             && self.impairment().is_none()
     }
 
-    /// Returns the reason why the region's disk or its stop keeps it from being a home, if any.
+    /// Returns the reason why the region cannot be a home, if any.
     pub fn impairment(self) -> Option<Impairment> {
         self.0.replicas.health.impairment()
     }
@@ -91,8 +91,9 @@ impl<'a> Health<'a> {
         if self.is_catching_up() { Err(SubmitError::CatchingUp) } else { Ok(()) }
     }
 
-    /// Refuses a write while the storage is [exhausted](Exhausted), as by a full disk.
-    pub fn check_disk(self) -> Result<(), SubmitError> {
-        self.0.disk_space.exhausted().map_or(Ok(()), |exhausted| Err(exhausted.into()))
+    /// Refuses a write while the storage is [exhausted](Exhausted), as by a full disk, or while writes are stopped.
+    pub fn check_writable(self) -> Result<(), SubmitError> {
+        let write_stop = || self.0.replicas.health.write_stop().map(SubmitError::WritesStopped);
+        self.0.disk_space.exhausted().map(SubmitError::from).or_else(write_stop).map_or(Ok(()), Err)
     }
 }

@@ -25,8 +25,13 @@ impl LeaderActor {
             // A change with an earlier dot must be staged first. That schedules another flush.
             return Ok(());
         }
-        if self.disk_space.is_short() {
-            ctx.run_later(SPACE_RETRY_INTERVAL, Self::flush);
+        if self.disk_space.is_short() || self.journal.health.write_stop().is_some() {
+            self.announcement_retry.get_or_insert_with(|| {
+                ctx.run_later(SPACE_RETRY_INTERVAL, |leader, ctx| {
+                    leader.announcement_retry = None;
+                    leader.flush(ctx);
+                })
+            });
             return Ok(());
         }
         while self.overlay.has_unannounced() {

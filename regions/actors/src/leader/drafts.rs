@@ -28,7 +28,7 @@ pub(crate) struct DraftedChange {
     pub(crate) hash_before: RunningHash,
 }
 
-/// Fails if the leader would refuse a write now.
+/// Fails if the leader would refuse every catalog change now.
 #[derive(Debug, Message)]
 #[rtype(result = "Result<(), SubmitError>")]
 pub(crate) struct CheckWritable;
@@ -38,7 +38,17 @@ impl Handler<DraftChange> for LeaderActor {
 
     fn handle(&mut self, message: DraftChange, _: &mut Self::Context) {
         let DraftChange { command, stream, frontier, reply } = message;
-        if let Some(error) = self.admission_error() {
+        let error = match command {
+            CatalogCommand::Table(_) | CatalogCommand::Function(_) | CatalogCommand::Reigns(_) => {
+                self.admission_error()
+            }
+            // A region whose writes are stopped must still be able to remove a member.
+            CatalogCommand::Members(_)
+            | CatalogCommand::Space(_)
+            | CatalogCommand::CaughtUp { .. }
+            | CatalogCommand::Upgrade { .. } => self.commit_error(),
+        };
+        if let Some(error) = error {
             return super::send_reply(reply, Err(error));
         }
         let mut basis = Catalog::changes(&self.machine.catalog().named(), self.machine.applied());
@@ -62,6 +72,6 @@ impl Handler<CheckWritable> for LeaderActor {
     type Result = Result<(), SubmitError>;
 
     fn handle(&mut self, _: CheckWritable, _: &mut Self::Context) -> Self::Result {
-        self.admission_error().map_or(Ok(()), Err)
+        self.commit_error().map_or(Ok(()), Err)
     }
 }

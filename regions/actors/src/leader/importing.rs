@@ -57,7 +57,7 @@ impl LeaderActor {
     }
 
     pub(super) fn check_repairable(&self) -> Result<(), SubmitError> {
-        match self.admission_error() {
+        match self.commit_error() {
             None | Some(SubmitError::StorageFull | SubmitError::Overloaded) => Ok(()),
             Some(error) => Err(error),
         }

@@ -83,7 +83,7 @@ impl LeaderActor {
     /// Advances the ledger's clock, and has it stored from time to time.
     pub(super) fn age_requests(&mut self, ctx: &mut Context<Self>) {
         self.overlay.set_uptime(instant() - self.started);
-        if self.admission_error().is_none()
+        if self.commit_error().is_none()
             && let Some(sealed) = self.overlay.age_requests()
         {
             self.materialize(sealed, ctx);

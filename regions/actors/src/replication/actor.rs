@@ -15,13 +15,12 @@ use crate::host::clock::{monotonic_ms, random};
 use crate::peers::connection::ConnectionError;
 use crate::peers::links::{PauseChanged, PeerConnected, Reconnect};
 use crate::replication::outbound::OutboundConnection;
-use crate::status::health::{Impairment, RegionHealth};
+use crate::status::health::Impairment;
 use crate::status::membership_status::MembershipStatus;
 
 #[derive(Debug)]
 pub(crate) struct ReplicationActor {
     membership_status: Arc<MembershipStatus>,
-    health: Arc<RegionHealth>,
     outbound: OutboundConnection,
     limits: Limits,
     journal: JournalReader,
@@ -38,7 +37,6 @@ pub(crate) struct ReplicationActor {
 impl ReplicationActor {
     pub(crate) fn new(
         membership_status: Arc<MembershipStatus>,
-        health: Arc<RegionHealth>,
         outbound: OutboundConnection,
         limits: Limits,
         journal: JournalReader,
@@ -46,7 +44,6 @@ impl ReplicationActor {
     ) -> Self {
         Self {
             membership_status,
-            health,
             outbound,
             limits,
             journal,
@@ -138,7 +135,7 @@ impl ReplicationActor {
     fn log_down(&mut self, reason: &str) {
         let link = &self.outbound.link;
         let is_expected =
-            link.has_ended() || self.health.impairment() == Some(Impairment::Stopping);
+            link.has_ended() || self.outbound.health.impairment() == Some(Impairment::Stopping);
         if core::mem::take(&mut self.is_up) && !is_expected {
             tracing::warn!(peer = %link.peer, %reason, "the link is down");
         } else {

@@ -67,6 +67,7 @@ impl LinkConnector {
             links: Arc::clone(&self.links),
             membership: Arc::clone(&self.membership),
             views: Arc::clone(&self.views),
+            health: Arc::clone(&self.health),
             published: self.published.clone(),
             observer_slot: self.observer_slot.clone(),
             heartbeat: settings.heartbeat,
@@ -84,13 +85,6 @@ impl LinkConnector {
         });
         let membership_status = Arc::clone(&self.membership_status);
         let reader = self.reader.clone();
-        ReplicationActor::new(
-            membership_status,
-            Arc::clone(&self.health),
-            outbound,
-            limits,
-            reader,
-            breaker,
-        )
+        ReplicationActor::new(membership_status, outbound, limits, reader, breaker)
     }
 }

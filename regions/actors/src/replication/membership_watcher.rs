@@ -30,6 +30,7 @@ impl MembershipWatcher {
                 self.update_links(&members).await;
                 linked = members;
             }
+            self.connector.health.refusals.retain(|region| linked.contains(region));
             // The sender lives as long as the membership view.
             if versions.changed().await.is_err() {
                 return;

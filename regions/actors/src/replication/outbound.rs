@@ -6,6 +6,7 @@
 mod batches;
 mod fork_check;
 mod heartbeats;
+mod horizon_check;
 
 use core::cell::Cell;
 use core::mem::replace;
@@ -25,6 +26,7 @@ use tombolo_storage::{LogRead, LogReader, View};
 
 use self::batches::BatchPacker;
 use self::heartbeats::HeartbeatTimer;
+use self::horizon_check::HorizonCheck;
 use crate::host::clock::{monotonic_us, wall_us};
 use crate::host::pacer::FramePacer;
 use crate::host::watch;
@@ -34,6 +36,7 @@ use crate::peers::links::{Link, Links};
 use crate::peers::pubsub::PeerQueue;
 use crate::peers::quarantine_announcer::QuarantineAnnouncer;
 use crate::peers::shared_log::SharedLog;
+use crate::status::health::RegionHealth;
 use crate::status::membership_view::MembershipView;
 use crate::status::observer::ObserverSlot;
 
@@ -49,6 +52,7 @@ pub(crate) struct OutboundConnection {
     pub(crate) links: Arc<Links>,
     pub(crate) membership: Arc<MembershipView>,
     pub(crate) views: Arc<ArcSwap<View>>,
+    pub(crate) health: Arc<RegionHealth>,
     pub(crate) published: watch::Receiver<u64>,
     pub(crate) observer_slot: ObserverSlot,
     pub(crate) heartbeat: Duration,
@@ -133,6 +137,9 @@ impl OutboundConnection {
         connected();
         self.link.record_welcome(welcome.replica, &welcome.vector);
         let (acknowledged, from_acknowledged) = watch::channel(welcome.vector.clone());
+        let log = SharedLog::new(log, &self.views.load());
+        let horizon_check = HorizonCheck::new(&self, log.clone(), &welcome);
+        let acceptance = horizon_check.watch_acceptance(acknowledged.subscribe());
         let first = shipper.handle(Input::Acknowledged { vector: welcome.vector });
         let (to_sender, from_reader) = mpsc::channel(INCOMING_FRAMES_MAX);
         let link = Arc::clone(&self.link);
@@ -140,7 +147,7 @@ impl OutboundConnection {
         let answered_us = &Cell::new(0);
         let sender = SendHalf {
             shipper,
-            log: SharedLog::new(log, &self.views.load()),
+            log,
             packer: BatchPacker::new(welcome.protocol, self.compression_level),
             writer,
             acknowledged: from_acknowledged,
@@ -163,12 +170,14 @@ impl OutboundConnection {
             to_sender,
             answered_us,
         };
-        tokio::select! {
+        let ended = tokio::select! {
             // Sending is bounded by the peer's acknowledgements, so neither starves the other.
             biased;
             ended = sender.run(&mut self, first) => ended,
             ended = receiver.run(silence_max) => ended,
-        }
+            Err(error) = acceptance => error,
+        };
+        horizon_check.record_refusal(&ended).await.err().unwrap_or(ended)
     }
 
     /// Checks that the peer's directory belongs to the member that was added under its name.

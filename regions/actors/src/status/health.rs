@@ -10,6 +10,8 @@ use tombolo_storage::database::DatabaseError;
 use tombolo_storage::{DiskSpace, Exhausted, Lease};
 
 use crate::host::clock::{monotonic_ms, ms};
+use crate::status::outage_limit::OutageLimit;
+use crate::status::refusals::Refusals;
 
 /// The reason why a region that runs and is heard cannot be a home.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -26,6 +28,14 @@ pub enum Impairment {
     /// It hands its duties over, and then stops.
     #[error("it is stopping")]
     Stopping,
+    /// A member refuses its writes, as forked or as behind the collection horizon.
+    #[error("a member refuses its writes, and it needs `tombolo recover-fork`")]
+    WritesRefused,
+    /// Another incarnation would lengthen the version vectors, and a member is still unreachable.
+    #[error(
+        "it has restarted too often during an outage, and needs the absent member back or removed"
+    )]
+    TooManyIncarnations,
 }
 
 impl Impairment {
@@ -36,16 +46,30 @@ impl Impairment {
             Self::OutOfDescriptors => "out_of_descriptors",
             Self::DiskStalled => "disk_stalled",
             Self::Stopping => "stopping",
+            Self::WritesRefused => "writes_refused",
+            Self::TooManyIncarnations => "too_many_incarnations",
         }
     }
 
     pub(crate) fn from_name(name: &str) -> Option<Self> {
-        let all = [Self::DiskFull, Self::OutOfDescriptors, Self::DiskStalled, Self::Stopping];
+        let all = [
+            Self::DiskFull,
+            Self::OutOfDescriptors,
+            Self::DiskStalled,
+            Self::Stopping,
+            Self::WritesRefused,
+            Self::TooManyIncarnations,
+        ];
         all.into_iter().find(|impairment| impairment.name() == name)
     }
 
     /// Returns true if the region applies no changes, and so confirms none.
-    pub(crate) fn blocks_commits(self) -> bool {
+    pub fn blocks_commits(self) -> bool {
+        matches!(self, Self::DiskFull | Self::OutOfDescriptors | Self::DiskStalled)
+    }
+
+    /// Returns true if the region makes no changes of its own.
+    pub(crate) fn blocks_writes(self) -> bool {
         self != Self::Stopping
     }
 }
@@ -63,6 +87,8 @@ pub(crate) struct RegionHealth {
     committing_since_ms: AtomicU64,
     is_stopping: AtomicBool,
     has_given_up_lead: AtomicBool,
+    pub(crate) refusals: Refusals,
+    pub(crate) outage_limit: OutageLimit,
 }
 
 impl RegionHealth {
@@ -70,6 +96,8 @@ impl RegionHealth {
         disk_space: &Arc<DiskSpace>,
         lease: Option<Arc<Lease>>,
         stall: Duration,
+        refusals: Refusals,
+        outage_limit: OutageLimit,
     ) -> Self {
         let disk_space = Arc::clone(disk_space);
         let stall_ms = ms(stall);
@@ -80,6 +108,8 @@ impl RegionHealth {
             committing_since_ms: IDLE.into(),
             is_stopping: false.into(),
             has_given_up_lead: false.into(),
+            refusals,
+            outage_limit,
         }
     }
 
@@ -119,7 +149,17 @@ impl RegionHealth {
             _ if self.is_stalled() => Some(Impairment::DiskStalled),
             Some(Exhausted::Space) => Some(Impairment::DiskFull),
             Some(Exhausted::Descriptors) => Some(Impairment::OutOfDescriptors),
-            None => self.is_stopping.load(Ordering::Relaxed).then_some(Impairment::Stopping),
+            None if self.is_stopping.load(Ordering::Relaxed) => Some(Impairment::Stopping),
+            None => self.write_stop(),
         }
+    }
+
+    /// Returns the reason why the region makes no changes although its storage works, if any. It still applies its
+    /// peers' changes, votes and changes members, because the removal of a member may be the remedy.
+    pub(crate) fn write_stop(&self) -> Option<Impairment> {
+        if self.refusals.has_any() {
+            return Some(Impairment::WritesRefused);
+        }
+        self.outage_limit.is_exceeded().then_some(Impairment::TooManyIncarnations)
     }
 }

@@ -38,7 +38,7 @@ impl Client<'_> {
     ) -> Result<Vec<Result<AcceptedWrite, RequestError>>, RequestError> {
         check_entry_count(writes.len())?;
         self.grants()?;
-        self.region.health().check_disk()?;
+        self.region.health().check_writable()?;
         let mut leader = None;
         let mut results = Vec::with_capacity(writes.len());
         for write in writes {

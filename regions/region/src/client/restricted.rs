@@ -173,6 +173,10 @@ impl RestrictedRegion {
         self.0.health().is_catching_up()
     }
 
+    pub fn refuses_writes(&self) -> bool {
+        self.0.health().check_writable().is_err()
+    }
+
     pub fn is_storage_full(&self) -> bool {
         self.0.health().is_storage_full()
     }

@@ -1,10 +1,5 @@
 //! This test shows that ended incarnations cost a write no bytes in the journals and on the links.
 
-use std::sync::Arc;
-
-use tombolo_region::Region;
-
-use crate::WorldPlan;
 use crate::test_cluster::Cluster;
 
 const RESTARTS: usize = 20;
@@ -37,27 +32,13 @@ fn cost(cluster: &mut Cluster) -> Cost {
     }
 }
 
-fn restart_first(cluster: &mut Cluster) {
-    let old = cluster.regions[0].clone();
-    let settings = old.settings().clone();
-    cluster.run_all([(0, async move { old.stop().await })]);
-    let process = cluster.replace_process(0, &WorldPlan::single(1, 1));
-    let disk = cluster.disks[0].clone();
-    let mut started = cluster.run_all([(0, async move {
-        disk.process_end();
-        process.end();
-        Region::start_on(Arc::new(disk.for_this_process()), settings).await.unwrap()
-    })]);
-    cluster.regions[0] = started.remove(0);
-}
-
 #[test]
 fn restarts_during_an_outage_make_later_writes_no_larger() {
     let mut cluster = Cluster::start(2, 1);
     let new = cost(&mut cluster);
     cluster.set_cuts(|from, to| from != to);
     for _ in 0..RESTARTS {
-        restart_first(&mut cluster);
+        cluster.restart(0);
         cluster.put([0], 1);
     }
     cluster.set_cuts(|_, _| false);

@@ -76,10 +76,45 @@ fn stopping_writes(name: &str, region: &RegionBody) -> Vec<Finding> {
             )
         });
     }
-    if !region.is_member {
-        alarms.push(removed(name));
+    match region.impairment.as_deref() {
+        _ if !region.is_member => alarms.push(removed(name)),
+        Some("writes_refused") => alarms.push(writes_refused(name)),
+        Some("too_many_incarnations") => alarms.push(too_many_incarnations(name)),
+        _ => {}
     }
     alarms
+}
+
+fn writes_refused(name: &str) -> Finding {
+    Finding {
+        id: format!("writes-refused-{name}"),
+        title: format!("A member refuses the writes of {name}"),
+        effect: format!(
+            "Writes in {name} get 503. Its latest writes have not reached that member."
+        ),
+        ..Finding::error(
+            Check::Region,
+            format!("{name} runs on a forked or outdated copy of its data, and takes no writes"),
+            "Stop it, keep its data directory, and run `tombolo recover-fork --config FILE` (for a \
+             space, with --space); see docs/operating/forked-history.md.",
+        )
+    }
+}
+
+fn too_many_incarnations(name: &str) -> Finding {
+    Finding {
+        id: format!("incarnations-{name}"),
+        title: format!("{name} has restarted too often during an outage"),
+        effect: format!("Writes in {name} get 503. Reads work."),
+        ..Finding::error(
+            Check::Region,
+            format!(
+                "{name} has restarted too often while a member is unreachable, and takes no writes"
+            ),
+            "Bring that member back, or remove it. Writes then resume; see \
+             docs/alerts/many-incarnations.md.",
+        )
+    }
 }
 
 /// Returns the finding for a region that is no longer a member.

@@ -170,6 +170,9 @@ fn late_peers_refuse_a_fork_of_an_earlier_incarnation() {
     eventually("the log says so", || {
         cluster.at("b").log().contains("the history of this region has forked")
     });
+    // Only the author stops.
+    crate::refused_writes::assert_takes_no_writes(cluster.at("b"));
+    cluster.at("a").put("notes", "a_still_writes", 1);
     // Neither side accepts the other's changes.
     assert_eq!(cluster.at("a").value("notes", "later"), Value::Null);
     assert_eq!(cluster.at("b").value("notes", "original"), Value::Null);

@@ -54,6 +54,7 @@ mod pruning;
 mod queries;
 mod recorded_clusters;
 mod redis;
+mod refused_writes;
 mod rest;
 mod roaming;
 mod rooms;

@@ -81,6 +81,7 @@ impl Homes {
         let heard = voters.iter().filter(|voter| !status.silent.contains(voter));
         heard.count() >= majority(voters.len())
             && !replicas.is_blocked(replicas.own.region)
+            && replicas.health.write_stop().is_none()
             && !replicas.transfer.is_running()
             && self.tables.catalog_order.membership_status.is_member()
     }

@@ -17,7 +17,7 @@ impl Homes {
         // A home that cannot dial still takes the writes that need no follower.
         let cannot_ship = replicas.unfit_ms(home) > replicas.silence_ms_max
             && reign.redundancy(acks, &members).copies > 1;
-        if !replicas.is_usable(home) || replicas.is_blocked(home) || cannot_ship {
+        if !replicas.is_usable(home) || replicas.refuses_writes(home) || cannot_ship {
             return Some(replicas.cause(home));
         }
         if let Some(replica) = self.replica_of(home)

@@ -14,6 +14,7 @@ use tombolo_replication::{Cut, Membership, Opening, Reconfiguration, Reign, Reig
 
 use super::{Homes, ROUND, WatchedTable};
 use crate::cluster::replicas::{ProbeResult, RETRY};
+use crate::status::health::Impairment;
 
 /// The regions whose changes this region has inherited.
 struct TakeoverAnswers {
@@ -146,7 +147,7 @@ impl Homes {
         let probed = loop {
             // A former home that is connected one way only cannot be asked, or cannot ship.
             let is_cut = is_deposed
-                && replicas.impairment(peer).is_none()
+                && matches!(replicas.impairment(peer), None | Some(Impairment::WritesRefused))
                 && replicas.unfit_ms(peer) > replicas.silence_ms_max;
             if self.is_gone(peer) || is_cut || Instant::now() >= deadline {
                 return None;

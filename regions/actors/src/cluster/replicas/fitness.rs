@@ -30,6 +30,11 @@ impl Replicas {
         self.impairment(region).is_some_and(Impairment::blocks_commits)
     }
 
+    /// Returns true if `region` reports that it takes no writes.
+    pub(crate) fn refuses_writes(&self, region: RegionId) -> bool {
+        self.impairment(region).is_some_and(Impairment::blocks_writes)
+    }
+
     pub(crate) fn is_fit(&self, region: RegionId) -> bool {
         self.is_usable(region)
             && self.impairment(region).is_none()
@@ -65,6 +70,7 @@ impl Replicas {
         let mut before = None;
         loop {
             let next = self.links.cadence.next_tick(interval);
+            self.health.outage_limit.set_unreachable_peers(self.unreachable_peers());
             let now = self.health.impairment();
             if now == Some(Impairment::DiskStalled) && now != before {
                 tracing::error!("the {storage} is not responding; writes are waiting");
@@ -77,6 +83,11 @@ impl Replicas {
             before = now;
             sleep_until(next).await;
         }
+    }
+
+    /// Counts the peers that could not confirm this region's incarnation at a restart, also the joining ones.
+    fn unreachable_peers(&self) -> usize {
+        self.links.all().iter().filter(|link| !link.is_usable(self.silence_ms_max)).count()
     }
 
     /// The headers of a probe or of its reply.

@@ -33,6 +33,7 @@ impl OutboundConnection {
             "found a different history of {replica} at change {seq}: its data directory is a copy that \
              was written to; stop that region and run `tombolo recover-fork --config FILE` (for a space, with --space)"
         );
+        self.health.refusals.record(self.link.peer);
         if !was_forked {
             // The peer may have connected before the fork was known.
             self.link.close_inbound();

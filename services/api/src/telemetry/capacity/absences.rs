@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use tokio::time::Instant;
 use tombolo_bodies::capacity::{CapacityResourceBody, HeldCollectionBody};
 use tombolo_causality::{CollectFew as _, RegionId};
-use tombolo_region::{Impairment, LinkState, Region};
+use tombolo_region::{LinkState, Region};
 
 use super::region::{GROW_WHILE_HELD, JOURNAL};
 
@@ -32,8 +32,8 @@ impl Absences {
             let before_ms = match link.state {
                 _ if !is_member || !region.cluster().is_member() => continue,
                 LinkState::Up | LinkState::Lagging => match link.impairment {
-                    None | Some(Impairment::Stopping) => continue,
-                    Some(_) => 0,
+                    Some(impairment) if impairment.blocks_commits() => 0,
+                    _ => continue,
                 },
                 _ => region.data().now_ms().saturating_sub(link.since_ms),
             };
