@@ -24,8 +24,16 @@ impl LeaderActor {
             // Staging that change schedules another flush.
             return Ok(());
         }
-        if self.disk_space.is_short() || self.machine.owes_start_record() {
-            ctx.run_later(SPACE_RETRY_INTERVAL, Self::flush);
+        if self.disk_space.is_short()
+            || self.journal.health.write_stop().is_some()
+            || self.machine.owes_start_record()
+        {
+            self.announcement_retry.get_or_insert_with(|| {
+                ctx.run_later(SPACE_RETRY_INTERVAL, |leader, ctx| {
+                    leader.announcement_retry = None;
+                    leader.flush(ctx);
+                })
+            });
             return Ok(());
         }
         while self.overlay.has_unannounced() {
