@@ -133,6 +133,12 @@ pub enum SubmitError {
     /// A state transfer is in progress. Nothing was done.
     #[error("the region is copying a snapshot from a peer; retry later or use another region")]
     CatchingUp,
+    /// The region began empty, and may lack data that its cluster has. Nothing was done.
+    #[error(
+        "the region began empty, and waits for a peer's data or an answer from every member; retry later or \
+         use another region"
+    )]
+    Empty,
     /// The region was removed from its cluster. Nothing was done.
     #[error("this region was removed from the cluster; use another region")]
     NotAMember,

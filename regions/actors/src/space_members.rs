@@ -181,7 +181,7 @@ impl SpaceMembers {
 fn plan_members(actors: &Actors) -> Vec<MemberStep> {
     let Some(space) = actors.cluster().listed_space() else { return Vec::new() };
     let view = actors.data().view();
-    if actors.health().is_catching_up() || !actors.cluster().is_member() {
+    if actors.health().is_copying() || !actors.cluster().is_member() {
         return Vec::new();
     }
     let own = actors.name();

@@ -1,7 +1,7 @@
 //! The first word of an error tells a client whether its command was applied, and whether to retry.
 
 use tombolo_keyspace::Abort;
-use tombolo_region::RequestError;
+use tombolo_region::{RequestError, SubmitError};
 use tombolo_replication::request::{ErrorCode, RequestOutcome};
 use tombolo_resp::Reply;
 
@@ -9,8 +9,10 @@ use crate::unit::Unit;
 
 /// Returns the reply to a command that has failed.
 pub fn error_reply(error: impl Into<RequestError>) -> Reply {
-    let failure = error.into().failure();
+    let error = error.into();
+    let failure = error.failure();
     let prefix = match failure.code {
+        _ if matches!(error, RequestError::Submit(SubmitError::Empty)) => "LOADING",
         _ if failure.outcome != RequestOutcome::NotApplied => "UNCONFIRMED",
         ErrorCode::StorageFull => "OOM",
         ErrorCode::Unauthenticated => "NOAUTH",

@@ -277,7 +277,10 @@ impl<'a> Client<'a> {
     /// Returns the table that has this name in this region now.
     pub fn table(&self, name: &str) -> Result<Arc<TableDefinition>, RequestError> {
         self.grants()?.check_definition(name)?;
-        find_table(&self.region.data().borrow_view(), name).cloned()
+        // A region that catches up may only lack the table.
+        let refusal = self.region.health().check_data().err();
+        let found = find_table(&self.region.data().borrow_view(), name).cloned();
+        found.map_err(|absent| refusal.map_or(absent, RequestError::from))
     }
 
     fn call<'c>(
@@ -298,7 +301,7 @@ impl<'a> Client<'a> {
         })
     }
 
-    /// Refuses a request during a state transfer or a lapse of the lease. A read checks again once it has its view, which
+    /// Refuses a request while the region catches up, or during a lapse of the lease. A read checks again once it has its view, which
     /// may hold the first items of a transfer that has just begun.
     fn check_caught_up(&self) -> Result<(), RequestError> {
         Ok(self.region.health().check_caught_up()?)

@@ -153,7 +153,7 @@ impl SimulatedApi {
                 ClusterCommand::Table(_)
                 | ClusterCommand::Install(..)
                 | ClusterCommand::Home { .. },
-            ) if self.region.health().is_catching_up() => Ok(SimulatedReply::CatchingUp),
+            ) if self.region.health().is_copying() => Ok(SimulatedReply::CatchingUp),
             ClientOperation::ClusterCommand(order) => Ok(self.run_command(order).await),
             ClientOperation::Task(task) => {
                 task.0(Arc::clone(self)).await;

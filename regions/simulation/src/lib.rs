@@ -22,6 +22,8 @@ mod clock;
 mod coverage;
 mod database;
 pub mod disk;
+#[cfg(test)]
+mod empty_disks;
 mod engine;
 mod env;
 mod events;

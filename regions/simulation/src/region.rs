@@ -246,7 +246,7 @@ impl SimulatedRegion {
         self.open().map(|region| region.cluster().members())
     }
 
-    /// Returns true if the region is open and not in a state transfer.
+    /// Returns true if the region is open and not catching up.
     pub(crate) fn is_serving(&self) -> bool {
         self.open().is_some_and(|region| !region.health().is_catching_up())
     }

@@ -65,7 +65,7 @@ pub struct RegionBody {
     #[serde(default)]
     #[cfg_attr(feature = "openapi", schema(required))]
     pub storage_full: bool,
-    /// True while it copies a peer's state. It serves no items meanwhile.
+    /// True while it copies a peer's state, or began empty and waits for its peers. It serves no items meanwhile.
     #[serde(default)]
     #[cfg_attr(feature = "openapi", schema(required))]
     pub catching_up: bool,

@@ -91,7 +91,7 @@ impl ServerState {
     /// A region that is not ready names another only by an address that an operator has set. A wrong guess would keep
     /// the client from asking its next sentinel.
     pub(crate) fn master_address(&self, socket: &ClientSocket) -> Option<PeerAddress> {
-        if self.region.is_ready() {
+        if self.region.is_serving() {
             return Some(self.address_for(socket));
         }
         let (_, status) =
@@ -141,7 +141,7 @@ impl ServerState {
         ListenerStatus {
             address: address.map(|address| address.to_string()).unwrap_or_default(),
             is_advertised: advertised.is_some(),
-            is_ready: self.region.is_ready(),
+            is_ready: self.region.is_serving(),
             master_names: lock(&self.sentinel.asked_names).iter().cloned().collect(),
         }
     }
@@ -153,7 +153,7 @@ impl ServerState {
         let mut others = Vec::new();
         loop {
             let before = core::mem::replace(&mut others, self.peers.ready());
-            if self.region.is_ready() {
+            if self.region.is_serving() {
                 last_ready = Some(Instant::now());
                 for (region, status) in before {
                     if others.iter().all(|(other, _)| *other != region) {

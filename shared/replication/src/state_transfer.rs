@@ -29,7 +29,7 @@ use std::collections::VecDeque;
 
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 
-pub use self::ahead::furthest_ahead;
+pub use self::ahead::{PeerData, furthest_ahead, has_cluster_data};
 pub use self::horizon_check::HorizonCheck;
 pub use self::messages::{
     CausalBound, Donor, PartContent, PartSelector, Pull, PullAll, Pulled, RecordPosition, StateHead,

@@ -4,6 +4,7 @@
 //! quorum reads too.
 
 mod amnesia;
+mod empty_start;
 mod fitness;
 mod followers;
 mod joining;

@@ -76,7 +76,7 @@ impl SubmitError {
             Self::Database(_) => ErrorCode::StorageUnavailable,
             Self::ClockAhead => ErrorCode::ClockAhead,
             Self::Starting => ErrorCode::Starting,
-            Self::CatchingUp => ErrorCode::CatchingUp,
+            Self::CatchingUp | Self::Empty => ErrorCode::CatchingUp,
             Self::NotAMember => ErrorCode::NotAMember,
             Self::SettingsDiffer { .. } => ErrorCode::SettingsDiffer,
             Self::Stopping | Self::Leaving => ErrorCode::Stopping,

@@ -184,14 +184,13 @@ impl<'a> Data<'a> {
         self.0.observer_slot.set(observer);
     }
 
-    /// Returns the current view, unless a state transfer may have left it incomplete.
+    /// Returns the current view, unless it may be incomplete because the region catches up.
     pub fn complete_view(self) -> Result<Arc<View>, RequestError> {
+        // The wait of an empty region may end, and a state transfer may begin, while the view is loaded.
+        self.0.health().check_data()?;
         let view = self.view();
-        if self.0.health().is_catching_up() {
-            Err(SubmitError::CatchingUp.into())
-        } else {
-            Ok(view)
-        }
+        self.0.health().check_data()?;
+        Ok(view)
     }
 
     /// Returns the time up to which deadlines have passed, in ms since 1970.

@@ -34,7 +34,7 @@ impl<'a> Health<'a> {
             self.0.settings().security.tokens && !self.0.access().has_current_tokens();
         self.0.leader.connected()
             && !self.0.supervisor.has_failed()
-            && !self.is_catching_up()
+            && !self.is_copying()
             && !self.0.replicas.is_about_to_count()
             && self.0.cluster().is_member()
             && !lacks_tokens
@@ -46,10 +46,24 @@ impl<'a> Health<'a> {
         self.0.replicas.health.impairment()
     }
 
-    /// Returns true during a state transfer. Views must not be served to clients then.
+    /// Returns true while views may be incomplete. They must not be served to clients then.
     #[inline]
     pub fn is_catching_up(self) -> bool {
+        self.awaits_data() || self.is_copying()
+    }
+
+    /// Returns true during a state transfer.
+    #[inline]
+    pub fn is_copying(self) -> bool {
         self.0.transfer.is_running()
+    }
+
+    /// Returns true if the region began empty, and has neither a peer's data nor heard every member.
+    ///
+    /// It is ready all the same, so that founders can start one by one.
+    #[inline]
+    pub fn awaits_data(self) -> bool {
+        self.0.replicas.awaits_data()
     }
 
     /// Returns true if the region refuses writes because its disk is full.
@@ -84,11 +98,23 @@ impl<'a> Health<'a> {
         if self.is_follower() { Err(RouteError::Stale) } else { Ok(()) }
     }
 
-    /// Refuses a request during a lapse of the lease, or during a state transfer.
+    /// Refuses a request during a lapse of the lease, or while the region catches up.
     #[inline]
     pub fn check_caught_up(self) -> Result<(), SubmitError> {
         self.0.replicas.health.check_lease()?;
-        if self.is_catching_up() { Err(SubmitError::CatchingUp) } else { Ok(()) }
+        self.check_data()
+    }
+
+    /// Refuses a request while the region catches up.
+    #[inline]
+    pub fn check_data(self) -> Result<(), SubmitError> {
+        if self.awaits_data() {
+            Err(SubmitError::Empty)
+        } else if self.is_copying() {
+            Err(SubmitError::CatchingUp)
+        } else {
+            Ok(())
+        }
     }
 
     /// Refuses a write while the storage is [exhausted](Exhausted), as by a full disk.

@@ -44,11 +44,9 @@ impl<'a> Maintenance<'a> {
         path: PathBuf,
         recorded_by: RecordedBy,
     ) -> Result<CompletedBackup, RegionBackupError> {
-        let view = self.0.data().view();
-        // Check after loading the view: a transfer sets this flag before it joins any state.
-        if self.0.health().is_catching_up() {
+        let Ok(view) = self.0.data().complete_view() else {
             return Err(RegionBackupError::CatchingUp);
-        }
+        };
         self.0.backups.write(path, view, self.0.tokens.file(), recorded_by).await
     }
 

@@ -48,8 +48,8 @@ pub enum RegionBackupError {
     /// Another backup is running.
     #[error("another backup is running")]
     Running,
-    /// A state transfer is in progress.
-    #[error("the region is copying a snapshot from a peer; retry later or use another region")]
+    /// The region may lack a part of its data.
+    #[error("the region is catching up with its peers; retry later or use another region")]
     CatchingUp,
     /// The destination's disk is full.
     #[error("not enough disk space for the backup {:?}", path.display())]

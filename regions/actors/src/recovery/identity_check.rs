@@ -129,6 +129,7 @@ async fn query_peer(query: &IdentityQuery, link: &Link, wait: Duration) -> PeerA
     let local = query.local;
     match answered.await {
         Ok(Ok((finding, welcome))) => {
+            link.record_handshake(&welcome.vector);
             let text = match finding {
                 PeerEvidence::KnowsMore if welcome.dialer_position.seq <= local.seq => {
                     "it has changes from another incarnation of this region".to_owned()

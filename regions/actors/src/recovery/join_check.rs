@@ -4,7 +4,8 @@
 //! directory or starts late. A region added later, or not added yet, learns that from their refusals. Both
 //! kinds copy a member's state before they serve, and retry until they are admitted.
 //!
-//! If no peer answers, the settings decide. If a peer reports a duplicate process, the region does not start.
+//! If no peer answers, the settings decide whether the region turns ready. It serves no data in either case.
+//! If a peer reports a duplicate process, the region does not start.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -39,7 +40,10 @@ pub(crate) async fn initial_transfer(
     let mut too_old = None;
     for (link, answer) in peers.iter().zip(answers) {
         match answer {
-            Some(Ok(welcome)) => vectors.push((link.peer, welcome.vector)),
+            Some(Ok(welcome)) => {
+                link.record_handshake(&welcome.vector);
+                vectors.push((link.peer, welcome.vector));
+            }
             Some(Err(ConnectionError::Refused { code, .. })) => refusals.push((link.peer, code)),
             Some(Err(ConnectionError::TooOld(_))) => too_old = Some(link.peer),
             _ => {}

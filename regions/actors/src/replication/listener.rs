@@ -146,6 +146,8 @@ impl ReplicationListener {
             let detail = format!("another process of {} is still running", caller.hello.region);
             return Err(self.refuse(writer, (RefusalCode::Running, detail)).await);
         }
+        // A founder thus serves by the time that the last one is ready.
+        link.record_handshake(&caller.hello.vector);
         link.close_inbound();
         self.links.reset_announcements();
         self.transfer.record_peer_start();
@@ -303,6 +305,12 @@ impl ReplicationListener {
         reader: FrameReader,
         mut writer: FrameWriter,
     ) -> ConnectionEnd {
+        // The recipient would take this region's partial data for the cluster's. A region in a transfer still
+        // donates, because two such regions may need each other.
+        if self.transfer.is_empty() && !self.transfer.is_running() {
+            let detail = "the region began empty, and waits for its peers".to_owned();
+            return Err(self.refuse(&mut writer, (RefusalCode::Unavailable, detail)).await);
+        }
         let open = self.welcome_if_ready(&caller, &mut writer).await?;
         let ListenerLimits {
             batch_bytes, window_bytes_max, compression_level, silence_max, ..

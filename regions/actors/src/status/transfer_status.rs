@@ -15,6 +15,8 @@ const GAPS_MAX: usize = 64;
 #[derive(Debug)]
 pub(crate) struct TransferStatus {
     is_running: AtomicBool,
+    /// True from a start on an empty directory until the region has its cluster's data.
+    is_empty: AtomicBool,
     knowledge: Mutex<TransferKnowledge>,
     gaps: mpsc::Sender<EndOfLog>,
     ended: Notify,
@@ -42,6 +44,7 @@ impl TransferStatus {
         (
             Arc::new(Self {
                 is_running,
+                is_empty: AtomicBool::new(false),
                 knowledge: Mutex::new(TransferKnowledge { seen, starts: 0 }),
                 gaps,
                 ended: Notify::new(),
@@ -55,6 +58,19 @@ impl TransferStatus {
 
     pub(crate) fn is_running(&self) -> bool {
         self.is_running.load(Ordering::Acquire)
+    }
+
+    /// Returns true if the region began empty, and is not known to have its cluster's data.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.is_empty.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn record_empty_start(&self) {
+        self.is_empty.store(true, Ordering::Release);
+    }
+
+    pub(crate) fn record_cluster_data(&self) {
+        self.is_empty.store(false, Ordering::Release);
     }
 
     /// Reports that a peer's log no longer has changes that are missing here.

@@ -173,6 +173,15 @@ impl RestrictedRegion {
         self.0.health().is_catching_up()
     }
 
+    pub fn awaits_data(&self) -> bool {
+        self.0.health().awaits_data()
+    }
+
+    /// Returns true if the region is ready, and answers calls for data.
+    pub fn is_serving(&self) -> bool {
+        self.is_ready() && !self.awaits_data()
+    }
+
     pub fn is_storage_full(&self) -> bool {
         self.0.health().is_storage_full()
     }

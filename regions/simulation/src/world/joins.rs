@@ -166,9 +166,9 @@ impl World {
             let lacks_addition =
                 since.is_some_and(|since| !open.data().view().vector().contains(&since));
             let is_lost = !is_known && is_any;
-            let reads_settings = open.health().is_catching_up() && known.epoch() == 0;
+            let reads_settings = open.health().is_copying() && known.epoch() == 0;
             // Its own list says that it was removed, and no peer reports its return.
-            let has_left = !open.cluster().is_member() && !open.health().is_catching_up();
+            let has_left = !open.cluster().is_member() && !open.health().is_copying();
             let is_outdated = (is_lost || has_left) && lacks_addition && !reads_settings;
             if self.regions[index].knows_removal || is_outdated {
                 self.env.record_path(PathKind::NewcomerOutdated);

@@ -19,7 +19,9 @@ use crate::journal::{FollowedJournal, JournalPosition, JournalReader};
 use crate::keys::byte_range::ByteRange;
 use crate::layer::Layer;
 use crate::state::{RemoteSnapshot, StateSource as _};
-use crate::{Identity, MaterializedLayer, PendingTransfer, RecordDisk, StorageError, View};
+use crate::{
+    EmptyStart, Identity, MaterializedLayer, PendingTransfer, RecordDisk, StorageError, View,
+};
 
 /// The second renewal from now confirms every frame so far. The first may be under way.
 const CONFIRMING_RENEWALS: u64 = 2;
@@ -121,7 +123,7 @@ impl Follower {
         Arc::new(self.records.clone())
     }
 
-    /// Returns false while the view may hold only a part of a state transfer. Clients must not see it then.
+    /// Returns false while the view may hold only a part of a peer's data. Clients must not see it then.
     pub fn is_complete(&self) -> bool {
         self.incomplete_until.is_none()
     }
@@ -145,7 +147,7 @@ impl Follower {
     }
 
     fn catch_up(&mut self, overlay_bytes_max: usize) -> Result<Followed, StorageError> {
-        let was_pending = PendingTransfer::read(&self.records)?.is_some();
+        let was_catching_up = self.is_holder_catching_up()?;
         let (renewal, revision) = Renewal::read(&*self.database)?;
         let mut followed = Followed::default();
         if revision != self.lease.revision {
@@ -177,13 +179,17 @@ impl Follower {
         }
         followed.has_new_view |= self.adopt_snapshot()?;
         if core::mem::take(&mut self.replay.has_imported)
-            || was_pending
-            || PendingTransfer::read(&self.records)?.is_some()
+            || was_catching_up
+            || self.is_holder_catching_up()?
         {
             self.incomplete_until = Some(self.check_holder()?.revision + CONFIRMING_RENEWALS);
         }
         self.incomplete_until.take_if(|until| *until <= revision);
         Ok(followed)
+    }
+
+    fn is_holder_catching_up(&self) -> Result<bool, StorageError> {
+        Ok(PendingTransfer::read(&self.records)?.is_some() || EmptyStart::is_marked(&self.records)?)
     }
 
     /// Fails if what was read may belong to another history. A restored database always gets another holder.

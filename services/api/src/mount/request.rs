@@ -7,7 +7,6 @@ use std::sync::Arc;
 use actix_web::http::Method;
 use actix_web::http::header::HeaderMap;
 use actix_web::web::Bytes;
-use tombolo_region::SubmitError;
 
 use super::{Caller, Refusal};
 use crate::access::Access;
@@ -53,7 +52,7 @@ impl<'a> MountRequest<'a> {
         self.inner.query().0
     }
 
-    /// Checks the request's credential and limits. It refuses all clients during a state transfer.
+    /// Checks the request's credential and limits. It refuses all clients while the region catches up.
     pub async fn admit(&mut self) -> Result<Caller, Refusal> {
         self.authenticate().await.map_err(|problem| self.refuse(problem))
     }
@@ -69,9 +68,7 @@ impl<'a> MountRequest<'a> {
             let principal = access.verify_sent(region, &self.inner, text).await?;
             access.admit_principal(region, &mut self.inner, principal, Rule::Any)?;
         }
-        if region.health().is_catching_up() {
-            return Err(SubmitError::CatchingUp.into());
-        }
+        region.health().check_data()?;
         // The caller must share the account on which the body is reserved.
         self.inner.context.account(region.memory());
         Ok(Caller {

@@ -10,7 +10,7 @@ use std::rc::{Rc, Weak};
 use std::sync::Arc;
 
 use actix_web::http::StatusCode;
-use tombolo_region::{Region, RequestError, SubmitError};
+use tombolo_region::{Region, RequestError};
 use tombolo_replication::access::Principal;
 
 use super::{Caller, MountRequest, Refusal};
@@ -61,8 +61,8 @@ impl MountRequest<'_> {
     /// Takes the place of [`Self::admit`] before an upgrade. The mount must limit a socket that does not log in.
     pub fn admit_later(&mut self) -> Result<SocketLogins, Refusal> {
         let region = &self.cx.region;
-        if region.health().is_catching_up() {
-            return Err(self.refuse(SubmitError::CatchingUp.into()));
+        if let Err(error) = region.health().check_data() {
+            return Err(self.refuse(error.into()));
         }
         let held = Rc::new(HeldLogins::default());
         if self.access.is_on {

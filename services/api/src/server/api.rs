@@ -26,7 +26,7 @@ use actix_web::dev::Payload;
 use actix_web::http::header::HeaderMap;
 use actix_web::http::{Method, StatusCode, Uri};
 use tombolo_causality::Session;
-use tombolo_region::{ClientContext, Nodes, Region, RequestError, SubmitError};
+use tombolo_region::{ClientContext, Nodes, Region, RequestError};
 use tombolo_replication::read_router::Hop;
 use tombolo_settings::{Listener, ListenerUrl};
 
@@ -256,7 +256,9 @@ impl Api {
         // Check the session token last, so that unknown routes stay 404.
         token?;
         let needs_data = route.has(Property::NeedsData);
-        self.check_caught_up(needs_data)?;
+        if needs_data {
+            self.check_caught_up(route, verb)?;
+        }
         check_parameters(request.query(), route, verb)?;
         let is_read = route.is_read(verb);
         let handler = pin!(async {
@@ -267,7 +269,9 @@ impl Api {
                 result => result,
             };
             // A state transfer may have begun during the read, which then saw a partial state.
-            self.check_caught_up(needs_data && is_read)?;
+            if needs_data && is_read {
+                self.check_caught_up(route, verb)?;
+            }
             let account = || request.context.account(self.cx().region.memory());
             // An operator's answer is counted too, but never refused.
             unsent::admit(result?, is_read && needs_data, account)
@@ -277,12 +281,20 @@ impl Api {
             .await
     }
 
-    /// Refuses a request for data during a state transfer.
-    fn check_caught_up(&self, needs_data: bool) -> Result<(), Problem> {
-        if needs_data && self.cx().region.health().is_catching_up() {
-            return Err(SubmitError::CatchingUp.into());
+    /// Refuses a request for data while the region catches up.
+    ///
+    /// An empty region still takes the calls that ask the members themselves, such as a new cluster's first definition.
+    /// They wait for the members, and name the absent ones.
+    fn check_caught_up(&self, route: Route, verb: Verb) -> Result<(), Problem> {
+        let health = self.cx().region.health();
+        let asks_members = matches!(
+            (route, verb),
+            (Route::Table | Route::Space | Route::Resolver, Verb::Put) | (Route::Verify, _)
+        );
+        if asks_members && !health.is_copying() {
+            return Ok(());
         }
-        Ok(())
+        Ok(health.check_data()?)
     }
 
     /// Samples the series and the capacity, keeps the memory budget, records events and counts on demand, until the future is dropped.

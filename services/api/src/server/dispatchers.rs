@@ -170,7 +170,7 @@ impl Dispatchers {
     fn not_ready(&self, problem: &Problem) -> HttpResponse {
         let responses = &self.responses;
         match problem {
-            Problem::Submit(SubmitError::Starting) => {
+            Problem::Submit(SubmitError::Starting | SubmitError::Empty) => {
                 Problem::NotReady { region: self.region, cause: None }.reply(responses)
             }
             Problem::SpaceUnavailable { .. } => problem.reply(responses),

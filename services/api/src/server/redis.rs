@@ -40,6 +40,7 @@ pub(super) async fn serve(
 pub(super) async fn refuse(tls: &Tls, stream: TcpStream, problem: &Problem) -> io::Result<()> {
     let error = match problem {
         Problem::Submit(SubmitError::Starting) => "LOADING The region is starting".to_owned(),
+        Problem::Submit(SubmitError::Empty) => format!("LOADING {problem}"),
         _ if problem.entry().is_retryable() => format!("TRYAGAIN {problem}"),
         _ => format!("ERR {problem}"),
     };

@@ -57,6 +57,7 @@ async fn a_definition_that_cannot_be_ordered_is_pending_too() {
         (&problem["regions"], &problem["outcome"]),
         (&json!(["eu-west"]), &json!("not_applied"))
     );
-    assert_eq!(running.get("/v1/tables/reg").await.refusal(), refused(404, "no_such_table"));
+    // The absent member may have the table.
+    assert_eq!(running.get("/v1/tables/reg").await.refusal(), refused(503, "catching_up"));
     running.stop().await;
 }

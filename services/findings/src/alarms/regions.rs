@@ -119,8 +119,8 @@ fn catching_up(name: &str) -> Finding {
         effect: format!("Requests for items in {name} get 503."),
         ..Finding::error(
             Check::Region,
-            format!("{name} is copying a snapshot, and serves no items"),
-            "Keep its links up, and wait until its /readyz answers 200.",
+            format!("{name} waits for its peers' data, and serves no items"),
+            "Start its peers, keep its links up, and wait.",
         )
     }
 }

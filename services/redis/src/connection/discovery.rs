@@ -36,7 +36,7 @@ impl RedisConnection<'_> {
             ("replicas" | "slaves", [_]) => Ok(Reply::Array(Vec::new())),
             ("sentinels", [_]) => Ok(Reply::Array(self.other_sentinels())),
             ("myid", []) => Ok(Reply::bulk(server.region.name().as_str())),
-            ("ckquorum", [_]) if server.region.is_ready() => {
+            ("ckquorum", [_]) if server.region.is_serving() => {
                 Ok(Reply::Status("OK This region is ready, and needs no quorum".into()))
             }
             ("ckquorum", [_]) => Err(self.no_master("NOQUORUM")),
@@ -49,7 +49,7 @@ impl RedisConnection<'_> {
 
     /// A region that is not ready is like a replica without a master.
     pub(super) fn role(&self) -> CommandResult {
-        Ok(Reply::Array(if self.server.region.is_ready() {
+        Ok(Reply::Array(if self.server.region.is_serving() {
             vec![Reply::bulk("master"), Reply::Integer(0), Reply::Array(Vec::new())]
         } else {
             vec![

@@ -8,6 +8,7 @@ use core::time::Duration;
 use tokio::time::Instant;
 use tombolo_keyspace::{Command, KeyAccess, KeyCopy, check_arity};
 use tombolo_redis_executor::{DATABASES, Invocation, Unit, error_reply, table_of};
+use tombolo_region::SubmitError;
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Parser, Protocol, Reply};
 
@@ -29,6 +30,15 @@ impl AdmittedRequest {
     pub(super) fn words(&self) -> &[Bytes] {
         let (Self::Data(Invocation { request: words, .. }) | Self::Other(_, words)) = self;
         words
+    }
+
+    fn needs_data(&self) -> bool {
+        match self {
+            Self::Data(invocation) => invocation.command.access != KeyAccess::None,
+            Self::Other(action, _) => {
+                matches!(action, CommandAction::Watch | CommandAction::FlushAll)
+            }
+        }
     }
 }
 
@@ -90,6 +100,9 @@ impl RedisConnection<'_> {
             )));
         }
         let request = self.with_script(request);
+        if self.server.region.awaits_data() && request.needs_data() {
+            return Err(error_reply(SubmitError::Empty));
+        }
         if let AdmittedRequest::Data(Invocation { command, .. }) = &request {
             let executor = &self.server.executor;
             executor.check_forwardable(self.client.database, command).map_err(error_reply)?;

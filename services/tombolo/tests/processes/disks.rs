@@ -5,7 +5,8 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use crate::support::{
-    Distance, LocalCluster, LocalRegion, SmallDisk, WAIT_TIMEOUT, eventually, item,
+    Distance, LocalCluster, LocalRegion, RespClient, SmallDisk, WAIT_TIMEOUT, eventually, item,
+    listen_for_redis,
 };
 
 /// Returns the status of a write, and its code if it was refused.
@@ -148,4 +149,43 @@ fn a_region_that_begins_empty_waits_for_others_that_are_just_starting() {
         cluster.at_mut(name).wait_ready();
     }
     assert_eq!(cluster.converge().items, 1);
+}
+
+#[test]
+fn an_empty_region_behind_a_cut_is_ready_and_denies_no_data() {
+    let mut cluster = LocalCluster::start_with(Distance::None, &listen_for_redis);
+    cluster.at("a").define("notes", "register");
+    cluster.at("a").put("notes", "k", 1);
+    eventually("the key is set", || RespClient::to(cluster.at("a")).ask("SET lock ann") == "OK");
+    cluster.converge();
+    cluster.at_mut("b").kill_and_wipe();
+    cluster.control_links_to("b", "pause");
+
+    let path = item("notes", "k");
+    // The second start finds a directory.
+    for _ in 0..2 {
+        cluster.at_mut("b").start_and_catch_up();
+        let b = cluster.at("b");
+        for path in [&*path, "/v1/tables", "/v1/changes", "/v1/conflicts", "/spaces/eu/v1/tables"] {
+            assert_eq!(b.call("GET", path, None).expect(503)["code"], "catching_up", "{path}");
+        }
+        b.call_admin("GET", "/v1/members").expect(200);
+        let mut redis = RespClient::to(b);
+        for command in ["EXISTS lock", "SET lock bob NX", "DBSIZE"] {
+            assert!(redis.ask(command).starts_with("LOADING"), "{command}");
+        }
+        assert_eq!(redis.ask("PING"), "PONG");
+        cluster.at_mut("b").kill();
+    }
+
+    // One peer's data suffices.
+    cluster.at_mut("b").start();
+    cluster.at("a").control_link("b", "resume");
+    let b = cluster.at("b");
+    eventually("it is read", || {
+        let reply = b.call("GET", &path, None);
+        assert!(reply.status == 200 || reply.body["code"] == "catching_up", "{reply:?}");
+        reply.status == 200
+    });
+    assert_eq!(RespClient::to(b).ask("EXISTS lock"), "1");
 }

@@ -62,6 +62,11 @@ impl Wiring<'_> {
         threads.links.run_essential("health reporting task", move || {
             announcer.announce_impairments(heartbeat)
         });
+        if self.transfer.is_empty() {
+            let replicas = Arc::clone(&replicas);
+            let disk = Arc::clone(disk);
+            threads.links.run(move || replicas.await_data(disk));
+        }
         if has_amnesia {
             let replicas = Arc::clone(&replicas);
             let disk = Arc::clone(disk);

@@ -126,7 +126,7 @@ impl Homes {
         while !reigns().all(|reign| is_done(reign, &answers))
             && let Some(answer) = asked.next().await
         {
-            if let Some(ProbeResult { reply, counts }) = answer {
+            if let Some(ProbeResult { reply, counts, .. }) = answer {
                 answers.replicas.insert(reply.replica);
                 answers.whole.extend(counts.then_some(reply.replica.region));
             }

@@ -13,6 +13,7 @@ use tombolo_storage::View;
 
 use super::Replicas;
 use super::amnesia::AMNESIA;
+use super::empty_start::EMPTY;
 use crate::error::Shortfall;
 use crate::host::reads::read_head;
 use crate::peers::forwarding::{
@@ -32,6 +33,8 @@ pub struct ProbeResult {
     pub reply: ProbeReply,
     /// True if the peer has every write that it acknowledged, and so counts towards a quorum.
     pub counts: bool,
+    /// True if the peer began empty, and may hold only a part of the cluster's data.
+    pub awaits_data: bool,
 }
 
 impl Replicas {
@@ -58,6 +61,7 @@ impl Replicas {
             ANSWERED | NOT_AUTHORITATIVE => Ok(ProbeResult {
                 reply: ProbeReply::decode(&reply.body).map_err(|error| error.to_string())?,
                 counts: reply.status == ANSWERED,
+                awaits_data: reply.headers.iter().any(|(name, _)| name == EMPTY),
             }),
             NOT_DONE => Err("it is not ready".to_owned()),
             status => Err(format!("it answered with status {status}")),
@@ -78,7 +82,7 @@ impl Replicas {
         let probe = Probe { item, suspect: None };
         let ask = async |peer| loop {
             match self.probe(peer, &probe, deadline).await {
-                Ok(ProbeResult { reply, counts })
+                Ok(ProbeResult { reply, counts, .. })
                     if self.wait_until_applied(&reply.vector, deadline).await =>
                 {
                     return (peer, Ok(counts));
@@ -162,7 +166,10 @@ impl ForwardHandler for Replicas {
 
 impl Replicas {
     async fn reply(&self, from: RegionId, body: &[u8]) -> ForwardReply {
-        let headers = self.own_headers();
+        let mut headers = self.own_headers();
+        if self.awaits_data() {
+            headers.push((EMPTY.to_owned(), String::new()));
+        }
         let status = if self.has_amnesia() { NOT_AUTHORITATIVE } else { ANSWERED };
         match self.reply_to(body).await {
             Ok(body) => ForwardReply { status, headers, body },

@@ -39,7 +39,7 @@ impl Cluster<'_> {
     /// Compares this region's data with every peer's, in order of name, and repairs differences on both
     /// sides.
     pub async fn verify(self) -> Result<Vec<PeerVerification>, VerifyError> {
-        if self.0.health().is_catching_up() {
+        if self.0.health().is_copying() {
             return Err(VerifyError::CatchingUp);
         }
         self.0.verifier.verify().await
@@ -59,7 +59,7 @@ impl Cluster<'_> {
     /// if the peer needs changes that the journal no longer holds.
     pub async fn resync(self, peer: RegionId) -> Result<LinkStatus, ResyncError> {
         let link = self.0.links.get(&peer).ok_or(UnknownPeer { peer })?;
-        if self.0.health().is_catching_up() {
+        if self.0.health().is_copying() {
             return Err(VerifyError::CatchingUp.into());
         }
         self.0.verifier.begin_with(peer)?;

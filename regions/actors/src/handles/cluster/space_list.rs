@@ -20,7 +20,7 @@ use crate::host::clock::random;
 /// The time for which a call waits for the copies.
 const SETTLE_WAIT: Duration = Duration::from_secs(5);
 
-/// The pause between two checks whether a state transfer has ended.
+/// The pause between two checks whether the region has caught up.
 const TRANSFER_POLL: Duration = Duration::from_millis(250);
 
 impl Cluster<'_> {
@@ -84,9 +84,10 @@ impl Cluster<'_> {
             return;
         }
         self.0.process().spaces.update(|known| {
+            let awaits_data = self.0.health().awaits_data();
             let view = self.0.data().view();
             let list = view.catalog().spaces();
-            let awaits_catalog = self.0.transfer.is_running() && list.version == 0;
+            let awaits_catalog = awaits_data || (self.0.transfer.is_running() && list.version == 0);
             // A new follower begins at an earlier point of the journal.
             let is_older = known.list.as_ref().is_some_and(|known| list.version < known.version);
             if awaits_catalog || (is_older && self.0.health().is_follower()) {
@@ -124,7 +125,7 @@ async fn keep_published(actors: Weak<Actors>) {
         .map(|actors| (actors.membership.watch_catalog(), Arc::clone(&actors.transfer)));
     let Some((mut catalogs, transfer)) = signals else { return };
     loop {
-        let is_copying = transfer.is_running();
+        let is_catching_up = transfer.is_empty() || transfer.is_running();
         match actors.upgrade() {
             Some(actors) => actors.cluster().publish_spaces(),
             None => return,
@@ -132,7 +133,7 @@ async fn keep_published(actors: Weak<Actors>) {
         tokio::select! {
             biased;
             changed = catalogs.changed() => if changed.is_err() { return },
-            () = sleep(TRANSFER_POLL), if is_copying => {}
+            () = sleep(TRANSFER_POLL), if is_catching_up => {}
         }
     }
 }

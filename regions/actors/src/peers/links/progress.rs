@@ -4,9 +4,9 @@ use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_replication::acknowledgements::{PeerContact, PeerProgress};
 use tombolo_replication::collection::PeerWatermark;
 use tombolo_replication::lag::Lag;
-use tombolo_replication::state_transfer::TransferProgress;
+use tombolo_replication::state_transfer::{PeerData, TransferProgress, has_cluster_data};
 
-use super::Link;
+use super::{Link, Links};
 use crate::host::clock::monotonic_ms;
 
 /// How far the peer and this region have followed each other.
@@ -16,6 +16,8 @@ pub(crate) struct LinkProgress {
     pub(crate) known: PeerProgress,
     /// The changes that the peer has itself announced and that are applied here too.
     pub(crate) announced: PeerWatermark,
+    /// The changes that the peer had when the two regions met. An empty region waits for them.
+    pub(crate) at_meeting: PeerData,
     pub(crate) lag: Lag,
     /// The staleness against the peer, by its answers to heartbeats (see `region::staleness`).
     pub(crate) staleness: Lag,
@@ -31,6 +33,7 @@ impl LinkProgress {
         Self {
             known: PeerProgress::default(),
             announced: PeerWatermark::default(),
+            at_meeting: PeerData::Unheard,
             lag: Lag::new(monotonic_ms(), 0),
             staleness: Lag::new(monotonic_ms(), u64::MAX),
             incarnation_since_ms: 0,
@@ -40,9 +43,27 @@ impl LinkProgress {
     }
 }
 
+impl Links {
+    /// Returns true if a region that began empty may serve the changes `applied`.
+    pub(crate) fn has_cluster_data(&self, applied: &VersionVector) -> bool {
+        let mut peers = Vec::new();
+        for link in self.all() {
+            let contact = link.health().contact();
+            peers.push((link.progress().at_meeting.clone(), contact));
+        }
+        has_cluster_data(&peers, applied)
+    }
+}
+
 impl Link {
+    /// Records the peer's vector in a handshake, whichever region has dialled.
+    pub(crate) fn record_handshake(&self, vector: &VersionVector) {
+        self.progress().at_meeting.record_handshake(vector);
+    }
+
     /// Records the peer's welcome. Its vector is lower than before if it has lost its directory.
     pub(crate) fn record_welcome(&self, replica: ReplicaId, vector: &VersionVector) {
+        self.record_handshake(vector);
         {
             let mut progress = self.progress();
             if progress.known.replica() != Some(replica) {
@@ -56,6 +77,7 @@ impl Link {
 
     /// Records the peer's hello: it is `replica` and holds `vector` durably.
     pub(crate) fn record_hello(&self, replica: ReplicaId, vector: &VersionVector) {
+        self.record_handshake(vector);
         self.progress().known.record_hello(replica, vector);
         self.acknowledged.send_modify(|count| *count += 1);
     }

@@ -245,6 +245,9 @@ impl TransferRecipient {
             TransferAction::End => {
                 self.write(PendingTransfer::remove, in_progress).await?;
                 self.step(TransferStep::End).await?.map_err(|_| Stopped)?;
+                if !self.donors.views.load().vector().is_empty() {
+                    self.transfer.record_cluster_data();
+                }
                 self.transfer.end();
                 tracing::info!("state transfer finished");
             }

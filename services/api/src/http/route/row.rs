@@ -19,7 +19,7 @@ pub(super) struct RouteRow {
 /// A way in which the server treats some routes differently from the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Property {
-    /// The response depends on tables or items, so the region refuses the call during a state transfer.
+    /// The response depends on tables or items, so the region refuses the call while it catches up.
     NeedsData,
     /// The call is a read. It is a POST only because it has a body.
     ChangesNothing,

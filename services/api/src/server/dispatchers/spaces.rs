@@ -166,6 +166,10 @@ impl Dispatchers {
             return Ok(Destination::Dispatcher(Arc::clone(dispatcher)));
         }
         let Some(list) = &known.list else {
+            let default = self.default.get().and_then(|dispatcher| dispatcher.holder());
+            if default.is_some_and(|api| api.cx().region.health().awaits_data()) {
+                return Err(SubmitError::Empty.into());
+            }
             return Err(unavailable(name, "this region has not read the list of spaces yet"));
         };
         let space =

@@ -374,8 +374,8 @@ error_codes! {
         meaning: "The region is starting, or no reachable [node](nodes.md#failures) holds its lease."
         remedy: "Retry, or ask another region."
     CatchingUp("catching_up", 503, NotApplied, Transient, "The region is copying a snapshot")
-        meaning: "The region is copying a peer's data, or must first hear its peers' revocations of tokens."
-        remedy: "Ask another region until `/readyz` answers 200."
+        meaning: "The region is copying a peer's data, [began empty](disks.md#an-empty-or-restored-region) and waits for its peers, or must first hear their revocations of tokens."
+        remedy: "Retry, or ask another region. In a new cluster, start all founding regions."
     Stopping("stopping", 503, NotApplied, Transient, "The region is stopping")
         meaning: "The region is shutting down."
         remedy: "Ask another region."

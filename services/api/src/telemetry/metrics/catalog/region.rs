@@ -30,7 +30,7 @@ fn report_health(region: &Region, out: &mut Section) {
         .value(&[], region.health().is_ready());
     out.gauge(
         "tombolo_catching_up",
-        "1 while the region copies a peer's state and answers 503 catching_up, else 0.",
+        "1 while the region waits for its peers' data and answers 503 catching_up, else 0.",
     )
     .value(&[], region.health().is_catching_up());
 }
