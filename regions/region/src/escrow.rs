@@ -11,7 +11,7 @@ mod status;
 use std::sync::Arc;
 
 use tombolo_actors::{Actors, SubmitError};
-use tombolo_causality::{CollectFew as _, Dot};
+use tombolo_causality::Dot;
 use tombolo_datatypes::{DataType, Operation, Stock, Transfer};
 use tombolo_protocol::BorrowRequest;
 use tombolo_replication::escrow::Holders;
@@ -82,11 +82,10 @@ impl Escrow {
     }
 
     pub(crate) fn holders_of_shares(&self) -> Holders {
-        let own = self.actors.replica();
+        let peers = self.actors.peers();
         let members = self.actors.cluster().members();
-        let reachable = |region| self.actors.peers().reachable_replica(region);
-        let peers = members.listed().iter().map(|it| it.region).filter(|it| *it != own.region);
-        Holders { own, peers: peers.map(|region| (region, reachable(region))).collect_few() }
+        let reach = |region| peers.reachable_replica(region);
+        Holders::new(self.actors.replica(), &members, reach, || peers.replicas().own_writes())
     }
 
     /// Submits the transfers as one change. With `members_epoch`, the members must still be those of that epoch.

@@ -187,6 +187,7 @@ counted! {
         StockDeleted => "bounded counter deleted",
         SoldOut => "remaining stock sold in one region",
         DeficitReported => "deficit reported",
+        ReportedByMajority => "share reported by a majority only",
         Resolved => "conflict resolved by a function",
         LeftUnresolved => "conflict left unresolved by a function",
         RevisionStored => "revision stored",

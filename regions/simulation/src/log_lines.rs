@@ -14,7 +14,7 @@ use crate::events::{Events, ObservedEvent};
 use crate::network::RegionIndex;
 
 /// The message prefix and the substring of the fields that identify each path.
-const PATH_PATTERNS: [(&str, &str, PathKind); 41] = [
+const PATH_PATTERNS: [(&str, &str, PathKind); 42] = [
     ("joined a large item beside the leader", "", PathKind::JoinedBeside),
     ("the database has all writes", "", PathKind::IncarnationInherited),
     ("the database lacks earlier writes", "", PathKind::RollbackNoticed),
@@ -51,6 +51,7 @@ const PATH_PATTERNS: [(&str, &str, PathKind); 41] = [
     ("this region is no longer a member", "", PathKind::RemovalLearned),
     ("this region was removed from the cluster", "", PathKind::RemovalTold),
     ("the history of this region has forked", "", PathKind::ForkFound),
+    ("only a majority has reported", "", PathKind::ReportedByMajority),
     ("fork recovery finished", "", PathKind::ForkRecovered),
     ("the disk is full", "", PathKind::StorageFull),
     ("storage is available again", "", PathKind::RoomAgain),

@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_causality::{RegionId, ReplicaId};
+use tombolo_causality::{CollectFew as _, RegionId, ReplicaId};
 use tombolo_datatypes::Stock;
 
-use crate::Membership;
+use crate::{Membership, majority};
 
 /// The weight of a recent decrement, beside that of a unit of an even share.
 const DEMAND_WEIGHT: i128 = 4;
@@ -23,6 +23,33 @@ pub struct Holders {
     pub own: ReplicaId,
     /// Each other member, with its replica if that is reachable.
     pub peers: BTreeMap<RegionId, Option<ReplicaId>>,
+    /// The members whose reports it can collect now, if they suffice for any inheritance.
+    pub reporters: Option<Reporters>,
+}
+
+/// The members that report on an ended replica's changes before its share is inherited.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reporters {
+    /// Every member.
+    All,
+    /// A majority, the heir included. They show only that the heir's directory is no old copy.
+    Majority,
+}
+
+/// A region's knowledge of whether its directory has all writes of its earlier incarnations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OwnWrites {
+    /// Nothing shows a loss. A region ships only durable changes, so no peer has a sale that it lacks.
+    Kept,
+    /// The directory was empty or restored, or a peer has had more.
+    Lost,
+}
+
+impl Reporters {
+    /// Returns true if their reports let `heir` inherit the share of `ended`, given its `own_writes`.
+    pub fn suffice(self, ended: ReplicaId, heir: RegionId, own_writes: OwnWrites) -> bool {
+        self == Self::All || (ended.region == heir && own_writes == OwnWrites::Kept)
+    }
 }
 
 /// The reason why no borrowing can cover a decrement.
@@ -35,6 +62,31 @@ pub enum ShareShortage {
 }
 
 impl Holders {
+    /// Describes the `members` as `own` sees them. `reach` returns a peer's replica if that is reachable.
+    pub fn new(
+        own: ReplicaId,
+        members: &Membership,
+        reach: impl Fn(RegionId) -> Option<ReplicaId>,
+        own_writes: impl FnOnce() -> OwnWrites,
+    ) -> Self {
+        let listed = members.listed().iter().map(|member| member.region);
+        let peers = listed.filter(|it| *it != own.region).map(|it| (it, reach(it))).collect_few();
+        let mut holders = Self { own, peers, reporters: None };
+        if holders.is_complete() && members.joining().is_empty() {
+            holders.reporters = Some(Reporters::All);
+        } else if holders.answering(members) >= majority(members.members().len())
+            && own_writes() == OwnWrites::Kept
+        {
+            holders.reporters = Some(Reporters::Majority);
+        }
+        holders
+    }
+
+    /// Counts this region and the reachable `members`, without those that are joining.
+    pub fn answering(&self, members: &Membership) -> usize {
+        1 + self.reachable().filter(|peer| !members.is_joining(peer.region)).count()
+    }
+
     /// Returns the replicas of the reachable peers.
     pub fn reachable(&self) -> impl Iterator<Item = ReplicaId> {
         self.peers.values().flatten().copied()
@@ -50,8 +102,12 @@ impl Holders {
         if self.is_complete() {
             return stock.available();
         }
-        let shares = self.reachable().chain([self.own]).map(|it| stock.share(it).max(0));
-        shares.fold(0, i128::saturating_add).min(stock.available())
+        let own = match self.reporters {
+            Some(_) => stock.shares_by_region().remove(&self.own.region).unwrap_or(0),
+            None => stock.share(self.own),
+        };
+        let shares = self.reachable().map(|it| stock.share(it)).chain([own]);
+        shares.map(|share| share.max(0)).fold(0, i128::saturating_add).min(stock.available())
     }
 
     /// Judges a decrement by `amount`, once `stock` holds the changes of the peers that have `answered` since

@@ -40,6 +40,8 @@ pub struct Replicas {
     pub(crate) health: Arc<RegionHealth>,
     pub(crate) published: watch::Receiver<u64>,
     pub(crate) amnesia: AtomicBool,
+    /// The changes that the directory held at the start.
+    pub(crate) started_with: Arc<VersionVector>,
     /// The last time that a region with amnesia was copying a peer's state, in monotonic ms.
     pub(crate) copied_ms: AtomicU64,
     /// The start of the region, in monotonic ms.

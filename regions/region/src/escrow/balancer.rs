@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 use tombolo_actors::host::reads::fetch_items;
 use tombolo_actors::{Impairment, RequestError};
 use tombolo_agreement::Leadership;
+use tombolo_causality::ReplicaId;
 use tombolo_datatypes::{DataType, Stock, Transfer};
 use tombolo_replication::ItemKey;
 use tombolo_replication::escrow::{Holders, inheritable};
@@ -108,7 +109,11 @@ impl Balancer {
             return Ok(());
         }
         fetch_items(&view, items).await?;
-        let can_inherit = holders.is_complete() && members.joining().is_empty();
+        // Read this after the view, whose changes may show a loss.
+        let own_writes = escrow.actors.peers().replicas().own_writes();
+        let can_inherit = |ended: &ReplicaId| {
+            holders.reporters.is_some_and(|it| it.suffice(*ended, holders.own.region, own_writes))
+        };
         let mut transfers = Vec::new();
         let mut inactive = Vec::new();
         let mut unreported = Vec::new();
@@ -130,13 +135,13 @@ impl Balancer {
             #[cfg(feature = "planted-bugs")]
             transfer.inherited.extend(tombolo_actors::planted::seized(stock, holders, &ended));
             if stock.is_active() && !ended.is_empty() {
-                if self
-                    .reports
-                    .as_ref()
-                    .is_some_and(|it| it.cover(&ended, members.epoch(), view.vector()))
-                {
-                    transfer.inherited = ended;
-                } else if can_inherit {
+                let reports = self.reports.as_ref();
+                let covered = reports.map_or_else(Vec::new, |reports| {
+                    reports.covered(&ended, own_writes, members.epoch(), view.vector())
+                });
+                if !covered.is_empty() {
+                    transfer.inherited = covered;
+                } else if ended.iter().any(can_inherit) {
                     unreported.push((item.clone(), stock.id));
                 }
             }
@@ -157,8 +162,9 @@ impl Balancer {
         let claims =
             inactive.into_iter().map(|(item, it)| escrow.complete_claim(item, it, deadline));
         let claims = join_all(claims).await;
-        if let Some(first) = unreported.into_iter().next() {
-            self.reports = Some(escrow.collect_reports(first, Instant::now() + peer_wait).await?);
+        if let Some((first, reporters)) = unreported.into_iter().next().zip(holders.reporters) {
+            let deadline = Instant::now() + peer_wait;
+            self.reports = Some(escrow.collect_reports(first, reporters, holders, deadline).await?);
         }
         claims.into_iter().collect()
     }

@@ -6,7 +6,7 @@ use tombolo_replication::ItemKey;
 use super::World;
 use crate::application::stock::{KEYS, STOCK};
 use crate::clients::short_key;
-use crate::coverage::FaultKind;
+use crate::coverage::{FaultKind, PathKind};
 use crate::invariant::Invariant;
 use crate::network::RegionIndex;
 use crate::survey::WorldSurvey;
@@ -38,11 +38,15 @@ impl World {
     }
 
     /// Returns true if streams were given up, or a copy has forked or brought lost changes back.
+    ///
+    /// A directory that has lost changes may also have inherited a share while the only peer that knew more was away.
     fn may_have_deficits(&self) -> bool {
         let coverage = &self.env.coverage;
         let oracle = &self.env.oracle;
         let is_restored = RESTORES.into_iter().any(|fault| coverage.has_fault(fault));
+        let has_lost_changes = is_restored || !self.regions_with_lost_data.is_empty();
         oracle.has_partial_streams
+            || has_lost_changes && coverage.has_path(PathKind::ReportedByMajority)
             || coverage.has_fault(FaultKind::HistoryForked)
             || is_restored && oracle.once_lost.len() > oracle.lost.len() + oracle.reused.len()
     }

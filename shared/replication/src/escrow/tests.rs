@@ -24,9 +24,12 @@ fn shares([a, b, c]: [i128; 3]) -> Stock {
 
 /// Returns the knowledge of region `own` among a, b and c, of which it cannot reach `silent`.
 fn holders(own: &str, silent: &[&str]) -> Holders {
-    let peers = ["a", "b", "c"].into_iter().filter(|name| *name != own);
-    let peers = peers.map(|name| (region(name), (!silent.contains(&name)).then(|| replica(name))));
-    Holders { own: replica(own), peers: peers.collect() }
+    holders_among(&["a", "b", "c"], own, silent, OwnWrites::Kept)
+}
+
+fn holders_among(members: &[&str], own: &str, silent: &[&str], own_writes: OwnWrites) -> Holders {
+    let reach = |peer: RegionId| (!silent.contains(&peer.as_str())).then(|| replica(peer.as_str()));
+    Holders::new(replica(own), &founding(members), reach, || own_writes)
 }
 
 #[test]
@@ -99,4 +102,36 @@ fn a_lender_gives_at_least_half_and_yields_to_a_smaller_name() {
     assert_eq!([0, 1, 30, 70].map(|amount| loan(&stock, (a, 0), (c, amount))), [0, 25, 30, 50]);
     assert_eq!(loan(&stock, (a, 60), (b, 10)), 0);
     assert_eq!(loan(&stock, (b, 60), (a, 10)), 25);
+}
+
+#[test]
+fn a_majority_reports_only_to_a_region_that_has_kept_its_writes() {
+    use OwnWrites::{Kept, Lost};
+    let reporters = |members: &[&str], silent: &[&str], own_writes| {
+        holders_among(members, "a", silent, own_writes).reporters
+    };
+    let three = ["a", "b", "c"];
+    assert_eq!(reporters(&three, &[], Lost), Some(Reporters::All));
+    assert_eq!(reporters(&three, &["c"], Kept), Some(Reporters::Majority));
+    assert_eq!(reporters(&three, &["c"], Lost), None);
+    assert_eq!(reporters(&three, &["b", "c"], Kept), None);
+    assert_eq!(reporters(&["a", "b"], &["b"], Kept), None);
+}
+
+#[test]
+fn a_majority_suffices_only_for_the_share_of_the_own_region() {
+    let heir = region("a");
+    let earlier = replica_id("a", 7);
+    let removed = replica("z");
+    assert!(Reporters::Majority.suffice(earlier, heir, OwnWrites::Kept));
+    assert!(!Reporters::Majority.suffice(earlier, heir, OwnWrites::Lost));
+    assert!(!Reporters::Majority.suffice(removed, heir, OwnWrites::Kept));
+    assert!(Reporters::All.suffice(removed, heir, OwnWrites::Lost));
+}
+
+#[test]
+fn a_sale_waits_for_a_share_that_a_majority_can_hand_over() {
+    let stock = stock_of(&[(replica_id("a", 7), 5, 0), (replica("b"), 2, 0), (replica("c"), 9, 0)]);
+    assert_eq!(holders("a", &["c"]).obtainable(&stock), 7);
+    assert_eq!(holders("a", &["b", "c"]).obtainable(&stock), 0);
 }

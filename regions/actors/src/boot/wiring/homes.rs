@@ -30,6 +30,7 @@ impl Wiring<'_> {
             health: Arc::clone(self.health),
             published: published.clone(),
             amnesia: has_amnesia.into(),
+            started_with: Arc::clone(self.views.load().vector()),
             copied_ms: monotonic_ms().into(),
             started_ms: monotonic_ms(),
             silence_ms_max: ms(self.settings.replication.silence_max),

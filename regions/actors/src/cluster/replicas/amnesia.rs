@@ -1,4 +1,4 @@
-//! A region on an empty or restored directory may lack writes that it acknowledged before.
+//! A region on an empty, restored or outdated directory may lack writes that it acknowledged before.
 //!
 //! That would break the overlap of quorums. So reads and takeovers do not count it until it has received
 //! every member's vector and applied those changes.
@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use tokio::time::sleep;
-use tombolo_causality::VersionVector;
+use tombolo_causality::{ReplicaId, VersionVector};
+use tombolo_replication::escrow::OwnWrites;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{Amnesia, with_causes};
 
@@ -19,12 +20,25 @@ use crate::host::clock::monotonic_ms;
 
 /// The cause that a shortfall names for such a region.
 pub(super) const AMNESIA: &str =
-    "its data directory is new, and it has not caught up with every member yet";
+    "its data directory is new or outdated, and it has not caught up with every member yet";
 
 impl Replicas {
     /// Returns true if this region may lack writes that it has acknowledged.
     pub fn has_amnesia(&self) -> bool {
         self.amnesia.load(Ordering::Acquire)
+    }
+
+    /// Tells whether the directory began with all writes of this region's earlier incarnations.
+    ///
+    /// A peer that was silent at the start may show otherwise later, by sending more of them.
+    pub fn own_writes(&self) -> OwnWrites {
+        let is_earlier = |stream: &ReplicaId| {
+            stream.region == self.own.region && *stream != self.own && !stream.is_agreed()
+        };
+        let view = self.views.load();
+        let mut earlier = view.vector().iter().filter(|(stream, _)| is_earlier(stream));
+        let has_grown = earlier.any(|(stream, seq)| seq > self.started_with.get(&stream));
+        if self.has_amnesia() || has_grown { OwnWrites::Lost } else { OwnWrites::Kept }
     }
 
     /// Ends the amnesia as soon as that is safe. An added region joins first.

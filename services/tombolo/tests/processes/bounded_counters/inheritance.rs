@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::{assert_sold_out, cluster_with_tea, deficits, refusal, sell_out, serve, shares, take};
 use crate::members::{add, joining_region};
-use crate::support::{LocalCluster, WAIT_TIMEOUT, converge, eventually, until};
+use crate::support::{LocalCluster, WAIT_TIMEOUT, converge, copy_directory, eventually, until};
 
 const DEFICITS: &str = "tombolo_oversold_items";
 
@@ -46,6 +46,56 @@ fn a_new_incarnation_spends_its_predecessor_s_share_only_after_every_member_has_
     cluster.at_mut("b").start();
     assert_eq!(sell_out(cluster.at("c"), "tea"), 90 - 10 - reachable);
     assert_sold_out(&cluster, "tea");
+}
+
+#[test]
+fn regions_that_restart_during_an_outage_sell_their_shares_and_no_more() {
+    let mut cluster = cluster_with_tea(90);
+    control_at(&cluster, &["b"], "a", "pause");
+    // Only c confirms this sale, and then falls silent.
+    take(cluster.at("a"), "tea?w=2", 10).expect(200);
+    cluster.at_mut("c").kill();
+    control_at(&cluster, &["b"], "a", "resume");
+    for name in ["a", "b"] {
+        cluster.at_mut(name).crash_and_start();
+    }
+
+    let [a, b, _] = cluster.all();
+    converge(&[a, b]);
+    let [of_a, of_b, of_c] = shares(a, "tea");
+    assert_eq!(of_a + of_b + of_c, 80);
+    eventually("a sells both shares", || take(a, "tea", of_a + of_b).status == 200);
+    assert_eq!(refusal(&take(a, "tea?timeout_ms=500", 1)), "allowance_exhausted");
+
+    cluster.at_mut("c").start();
+    assert_eq!(sell_out(cluster.at("c"), "tea"), of_c);
+    assert_sold_out(&cluster, "tea");
+}
+
+#[test]
+fn an_outdated_directory_waits_for_every_member_even_after_a_restart() {
+    let mut cluster = cluster_with_tea(90);
+    let directory = cluster.at("a").data_dir.clone();
+    let copy = directory.with_extension("copy");
+    cluster.at_mut("a").stop();
+    copy_directory(&directory, &copy);
+    cluster.at_mut("a").start();
+    eventually("a sells", || take(cluster.at("a"), "tea", 1).status == 200);
+    cluster.converge();
+    cluster.at_mut("c").kill();
+    cluster.at_mut("a").kill_and_wipe();
+    fs::rename(&copy, &directory).unwrap();
+    cluster.at_mut("a").start_and_catch_up();
+    converge(&[cluster.at("a"), cluster.at("b")]);
+    // No peer knows more at this start.
+    cluster.at_mut("a").restart();
+
+    let a = cluster.at("a");
+    a.wait_link("b", "up");
+    let [of_a, of_b, _] = shares(a, "tea");
+    assert_eq!(refusal(&take(a, "tea", of_a + of_b)), "allowance_exhausted");
+    cluster.at_mut("c").start();
+    assert_eq!(sell_out(cluster.at("a"), "tea"), 89);
 }
 
 #[test]
