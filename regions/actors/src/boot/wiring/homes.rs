@@ -30,6 +30,7 @@ impl Wiring<'_> {
             health: Arc::clone(self.health),
             published: published.clone(),
             amnesia: has_amnesia.into(),
+            started_with: Arc::clone(self.views.load().vector()),
             copied_ms: monotonic_ms().into(),
             started_ms: monotonic_ms(),
             silence_ms_max: ms(self.settings.replication.silence_max),
@@ -62,6 +63,11 @@ impl Wiring<'_> {
         threads.links.run_essential("health reporting task", move || {
             announcer.announce_impairments(heartbeat)
         });
+        if self.transfer.is_empty() {
+            let replicas = Arc::clone(&replicas);
+            let disk = Arc::clone(disk);
+            threads.links.run(move || replicas.await_data(disk));
+        }
         if has_amnesia {
             let replicas = Arc::clone(&replicas);
             let disk = Arc::clone(disk);
