@@ -185,19 +185,25 @@ impl RaftGroup {
             }
     }
 
-    /// True if the applied state of a peer in `term` proves that this log has lost entries.
+    /// True if this log must give way to the applied state of a peer in `term`.
     pub(crate) fn contradicts(&self, theirs: &RaftSnapshot, term: u64) -> bool {
         let ours = self.snapshot();
-        let differs = theirs.index == ours.index
-            && (theirs.term != ours.term || theirs.frontier != ours.frontier);
+        if ours.diverges_from(theirs) {
+            return ours.yields_to(theirs);
+        }
         let is_behind = self.is_leader() && term <= self.term() && theirs.index > self.last_index();
-        theirs.group == ours.group && (differs || is_behind)
+        theirs.group == ours.group && is_behind
     }
 
     pub(crate) fn step(&mut self, from: VoterId, message: Message) -> Result<(), AgreementError> {
         // A forwarded read would lose its origin.
         if message.kind == MessageKind::ReadIndex && !self.is_leader() {
             return Ok(());
+        }
+        // A voter that was put back has elected a second leader. Raft would ignore it, and both would lead on.
+        if self.is_leader() && message.term == self.term() && message.kind == MessageKind::Heartbeat
+        {
+            self.node.raft.become_follower(message.term + 1, INVALID_ID);
         }
         self.step_raft(mapping::raft_message(from, message)?)
     }

@@ -14,6 +14,7 @@ mod group;
 mod limits;
 mod node;
 mod packet;
+mod split;
 mod state;
 mod status;
 mod vector;

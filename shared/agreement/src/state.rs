@@ -26,7 +26,7 @@ pub struct GroupId {
 }
 
 /// A seat's role. Only voters count towards a majority.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Role {
     /// Replicates the log without voting.
     Learner,
@@ -35,7 +35,7 @@ pub enum Role {
 }
 
 /// A region's place in the group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Seat {
     /// The region.
     pub region: RegionId,

@@ -36,17 +36,41 @@ impl RaftParticipant {
         Ok(())
     }
 
-    /// True if no group exists, half of its voters are gone, or this region cannot get its changes.
+    /// True if no group exists, it can never elect a leader, or the members cannot get its changes.
     fn is_defunct(&self) -> bool {
-        let own = self.snapshot().map(|snapshot| &**snapshot);
-        let reports = self.participants().filter_map(|region| self.report_of(region));
-        let known = reports.filter_map(|report| report.snapshot.as_ref()).chain(own);
+        let known = self.participants().filter_map(|region| self.snapshot_of(region));
         let Some(latest) = known.max_by_key(|it| (it.group, it.index)) else { return true };
-        let gone = latest.voters().filter(|(id, region)| self.is_gone(*id, *region)).count();
-        let lacks_changes = own.is_some_and(|own| {
-            own.index == latest.index && !self.facts.applied.descends(&own.frontier)
-        });
-        2 * gone >= latest.voters().count() || lacks_changes
+        // A leader that lacks changes gives no seat to a new id, so this node may never reach the latest index.
+        let is_replicated = self.members().any(|region| self.has_reached(region, latest));
+        let lacks_changes = is_replicated && !self.facts.applied.descends(&latest.frontier);
+        let has_candidate = self.participants().any(|region| self.may_be_elected(region));
+        self.has_lost_majority(latest) || !has_candidate || lacks_changes
+    }
+
+    /// Returns the applied state of this region or a reachable one.
+    fn snapshot_of(&self, region: RegionId) -> Option<&RaftSnapshot> {
+        if region == self.own.region {
+            return self.snapshot().map(|snapshot| &**snapshot);
+        }
+        self.report_of(region)?.snapshot.as_ref()
+    }
+
+    /// True if Raft can bring `region` nothing more. A peer without a seat has only copied a report.
+    fn has_reached(&self, region: RegionId, latest: &RaftSnapshot) -> bool {
+        let is_seated = self.id_of(region).is_some_and(|id| latest.seats.contains_key(&id));
+        let position = self.snapshot_of(region).map(|it| (it.group, it.index));
+        position == Some((latest.group, latest.index)) && (is_seated || region == self.own.region)
+    }
+
+    /// A candidate asks the voters that it knows, and one that was put back may know only ids that are gone.
+    fn may_be_elected(&self, region: RegionId) -> bool {
+        let Some(id) = self.id_of(region) else { return !self.is_lost(region) };
+        self.snapshot_of(region).is_some_and(|it| it.is_voter(id) && !self.has_lost_majority(it))
+    }
+
+    fn has_lost_majority(&self, snapshot: &RaftSnapshot) -> bool {
+        let gone = snapshot.voters().filter(|(id, region)| self.is_gone(*id, *region));
+        2 * gone.count() >= snapshot.voters().count()
     }
 
     /// A removed region counts as gone even while reachable: it may be unable to hand over its vote.
@@ -68,6 +92,9 @@ impl RaftParticipant {
     }
 
     /// True if `region` is ready, and has the catalog of this one.
+    ///
+    /// Only the first group compares digests, because the vectors count every later change. The changes of a split
+    /// group can leave different definitions of one table, and only a new group can agree on one again.
     fn has_converged(&self, region: RegionId) -> bool {
         if region == self.own.region {
             return self.is_up_to_date();
@@ -75,7 +102,7 @@ impl RaftParticipant {
         self.report_of(region).is_some_and(|report| {
             report.is_up_to_date
                 && report.catalog == self.facts.catalog
-                && report.digest == self.facts.digest
+                && (report.digest == self.facts.digest || self.highest_term() > 0)
         })
     }
 

@@ -27,6 +27,25 @@ pub(crate) struct Region {
     witnesses: Vec<RegionId>,
     /// True if the disk completes no sync.
     pub(crate) is_stalled: bool,
+    /// The digest of its catalog.
+    pub(crate) digest: u64,
+    paused: Option<RaftParticipant>,
+}
+
+impl Region {
+    pub(crate) fn pause(&mut self) {
+        self.paused = self.node.take();
+    }
+
+    pub(crate) fn resume(&mut self) {
+        self.node = self.paused.take();
+    }
+}
+
+/// A copy of a region's directory.
+pub(crate) struct Image {
+    disk: VoterRecord,
+    applied: VersionVector,
 }
 
 #[derive(Default)]
@@ -37,6 +56,8 @@ pub(crate) struct Cluster {
     pub(crate) cuts: BTreeSet<(usize, usize)>,
     /// Packets with their sender and recipient.
     pub(crate) in_flight: VecDeque<(usize, usize, Packet)>,
+    /// True if the test's faults allow two leaders of a term, and two histories.
+    pub(crate) may_split: bool,
     nonces: u64,
     /// The call id of each agreed change, by group and change number.
     history: BTreeMap<(GroupId, u64), u64>,
@@ -94,6 +115,26 @@ impl Cluster {
         (self.regions[at].node, self.regions[at].status) = (None, Status::default());
     }
 
+    pub(crate) fn image(&self, at: usize) -> Image {
+        Image { disk: self.regions[at].disk.clone(), applied: self.regions[at].applied.clone() }
+    }
+
+    /// Stops a region, and replaces its directory.
+    pub(crate) fn put_back(&mut self, at: usize, image: &Image) {
+        self.kill(at);
+        self.regions[at].disk = image.disk.clone();
+        self.regions[at].applied = image.applied.clone();
+    }
+
+    /// Lets time pass only in one region, until it leads.
+    pub(crate) fn elect(&mut self, at: usize) {
+        for _ in 0..4 * ELECTION_TICKS {
+            self.with(at, RaftParticipant::tick);
+            self.deliver_all();
+        }
+        assert_eq!(self.leader(at), Some(at));
+    }
+
     pub(crate) fn isolate(&mut self, at: usize) {
         self.cuts.extend((0..self.regions.len()).map(|other| (at, other)));
     }
@@ -113,6 +154,7 @@ impl Cluster {
         if !self.witnesses.contains(&at) {
             facts.members = self.members.iter().map(|it| (name(*it), None)).collect();
             (facts.applied, facts.catalog) = (region.applied.clone(), region.applied.clone());
+            facts.digest = region.digest;
             facts.is_ready = self.members.contains(&at);
         }
         let Some(node) = &mut region.node else { return };
@@ -139,7 +181,18 @@ impl Cluster {
     }
 
     fn check(&mut self, at: usize) {
+        if !self.may_split {
+            self.assert_one_history(at);
+        }
         let Region { status, applied, .. } = &mut self.regions[at];
+        if let Some(due) = &status.next_to_apply {
+            applied.learn(due.dot);
+            self.with(at, |_| {});
+        }
+    }
+
+    fn assert_one_history(&mut self, at: usize) {
+        let status = &self.regions[at].status;
         if let Some(it) = status.leadership {
             assert_eq!(*self.leaders.entry(it.term).or_insert(it.leader), it.leader, "two leaders");
         }
@@ -147,10 +200,6 @@ impl Cluster {
         for (number, agreed) in (1..=snapshot.changes).rev().zip(snapshot.recent.iter().rev()) {
             let first = self.history.entry((snapshot.group, number)).or_insert(agreed.call);
             assert_eq!(*first, agreed.call, "two histories");
-        }
-        if let Some(due) = &status.next_to_apply {
-            applied.learn(due.dot);
-            self.with(at, |_| {});
         }
     }
 

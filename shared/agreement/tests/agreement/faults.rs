@@ -5,16 +5,16 @@ use tombolo_agreement::VoterRecord;
 use crate::cluster::Cluster;
 
 /// Knuth's linear congruential generator.
-struct Random(u64);
+pub(crate) struct Random(pub(crate) u64);
 
 impl Random {
-    fn below(&mut self, bound: usize) -> usize {
+    pub(crate) fn below(&mut self, bound: usize) -> usize {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         usize::try_from(self.0 >> 33).unwrap() % bound
     }
 }
 
-fn random_step(cluster: &mut Cluster, random: &mut Random) {
+pub(crate) fn random_step(cluster: &mut Cluster, random: &mut Random) {
     let count = cluster.regions.len();
     let at = random.below(count);
     match random.below(80) {
@@ -42,7 +42,7 @@ fn random_step(cluster: &mut Cluster, random: &mut Random) {
     }
 }
 
-fn heal(cluster: &mut Cluster) {
+pub(crate) fn heal(cluster: &mut Cluster) {
     cluster.cuts.clear();
     for at in 0..cluster.regions.len() {
         if cluster.regions[at].node.is_none() {

@@ -5,6 +5,7 @@
 mod cluster;
 mod faults;
 mod safety;
+mod splits;
 
 use tombolo_agreement::{Packet, VoterRecord};
 use tombolo_causality::VersionVector;
