@@ -53,6 +53,8 @@ mod sliced_batches;
 mod slow_loads;
 #[cfg(test)]
 mod space_changes;
+#[cfg(test)]
+mod split_groups;
 mod strategies;
 mod survey;
 #[cfg(test)]

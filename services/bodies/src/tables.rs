@@ -10,6 +10,9 @@ use serde_json::value::RawValue;
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Table))]
 pub struct TableBody {
     pub name: String,
+    /// The name that it was defined with, if another table has that name too. `name` is then an alias.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub original_name: Option<String>,
     /// The change that defined it.
     pub id: String,
     pub r#type: String,

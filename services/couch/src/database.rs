@@ -243,7 +243,7 @@ impl CouchDatabase {
     }
 
     fn unless_dropped(&self, view: CheckedView) -> Result<CheckedView, CouchError> {
-        if view.catalog().by_id(&self.table.id).is_none() {
+        if !view.catalog().serves(&self.table) {
             return Err(CouchError::no_database());
         }
         Ok(view)

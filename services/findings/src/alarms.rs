@@ -9,6 +9,7 @@ mod links;
 mod redis;
 pub(crate) mod regions;
 pub(crate) mod security;
+mod tables;
 
 use tombolo_bodies::tables::TableBody;
 
@@ -23,6 +24,7 @@ pub fn alarms(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding> {
     alarms.extend(capacity::alarms(status));
     alarms.extend(status.reports.iter().flat_map(security::alarms));
     alarms.extend(items::alarms(status));
+    alarms.extend(tables::alarms(status, tables));
     alarms.extend(redis::alarms(status));
     alarms.extend(agreement::alarms(status));
     alarms.extend(clocks::alarms(status));

@@ -242,6 +242,16 @@ fn only_tables_that_need_one_particular_region_or_all_are_named() {
 }
 
 #[test]
+fn a_table_under_an_alias_is_named_with_its_remedy() {
+    let table = table_with("t-1", &json!({"mode": "multi_leader"}));
+    let found =
+        findings(healthy(&NAMES), &[TableBody { original_name: Some("t".into()), ..table }]);
+    let titles: Vec<_> = found.iter().map(|finding| finding.title.as_str()).collect();
+    assert_eq!(titles, ["Two tables were defined as t"]);
+    assert!(found[0].remedy().contains("tables drop t-1"), "{found:?}");
+}
+
+#[test]
 fn a_fault_of_a_node_is_named() {
     let node = |version, address, serves_reads| json!({"name": "n", "pid": 1, "holds_lease": false, "version": version, "address": address, "serves_reads": serves_reads});
     for (second, problem) in [

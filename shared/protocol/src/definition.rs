@@ -42,7 +42,7 @@ const WITH_FIRST_FIELDS: u8 = 8;
 pub fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>, EncodeError> {
     check(definition)?;
     let wire = DefinitionV1 {
-        name: definition.name.as_str(),
+        name: definition.defined_name().as_str(),
         data_type: definition.shape.data_type.name(),
         resolver: definition.shape.resolver.name(),
         strategy: definition.shape.strategy.mode(),

@@ -1,6 +1,7 @@
 //! The catalog holds the cluster's totally ordered metadata: tables, functions, members, spaces, the collection
 //! horizon and the protocol that all regions read.
 
+mod aliases;
 mod functions;
 mod spaces;
 
@@ -21,8 +22,9 @@ use crate::{
 pub struct Catalog {
     /// The tables by sequence number, and then by replica. One replica defines nearly all.
     tables: Vec<Arc<TableDefinition>>,
-    /// A name has several ids if two incarnations defined it concurrently. The largest id wins.
+    /// A name has several ids if it was defined concurrently. The largest id keeps it, and the others have aliases.
     by_name: BTreeMap<TableName, BTreeSet<TableId>>,
+    aliases: BTreeMap<TableName, TableId>,
     functions: functions::Functions,
     members: Option<Arc<Membership>>,
     spaces: spaces::RecordedSpaces,
@@ -61,12 +63,13 @@ impl Catalog {
         })
     }
 
-    /// Looks a table up by name.
+    /// Looks a table up by the name or alias under which it is served.
     pub fn by_name(&self, name: &str) -> Option<&Arc<TableDefinition>> {
-        self.by_name.get(name)?.last().and_then(|id| self.by_id(id))
+        let id = self.by_name.get(name).map_or_else(|| self.aliases.get(name), BTreeSet::last)?;
+        self.by_id(id)
     }
 
-    /// Iterates over the tables in name order.
+    /// Iterates over the tables in the order of their defined names, on which the encoding and the digest depend.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<TableDefinition>> {
         self.by_name.values().flatten().filter_map(|id| self.by_id(id))
     }
@@ -187,18 +190,15 @@ impl Catalog {
         self.tables.is_empty()
     }
 
-    /// Adds a table.
-    ///
-    /// Definitions are totally ordered, so a name is normally free. In earlier releases the sequencer ordered them.
-    /// If two of its incarnations have defined the name, both tables stay, and the same one gets the name in either
-    /// order of arrival.
+    /// Adds a table. If its name is taken, both tables stay, and one gets an alias.
     pub fn define(&mut self, definition: TableDefinition) {
         let id = definition.id;
-        let name = definition.name.clone();
+        let name = definition.defined_name().clone();
         self.remove(&id);
-        self.by_name.entry(name).or_default().insert(id);
+        self.by_name.entry(name.clone()).or_default().insert(id);
         let (Ok(at) | Err(at)) = self.position(&id);
-        self.tables.insert(at, Arc::new(definition));
+        self.tables.insert(at, Arc::new(definition.served_as(name.clone())));
+        self.assign_aliases(&name);
     }
 
     /// Sets a table's default consistency as of the change `dot`, if the table still exists.
@@ -233,12 +233,15 @@ impl Catalog {
     pub fn remove(&mut self, id: &TableId) -> bool {
         let Ok(at) = self.position(id) else { return false };
         let definition = self.tables.remove(at);
-        if let Some(ids) = self.by_name.get_mut(&definition.name) {
+        let name = definition.defined_name();
+        if let Some(ids) = self.by_name.get_mut(name) {
             ids.remove(id);
             if ids.is_empty() {
-                self.by_name.remove(&definition.name);
+                self.by_name.remove(name);
             }
         }
+        self.aliases.remove(&definition.name);
+        self.assign_aliases(name);
         true
     }
 }
@@ -257,150 +260,4 @@ fn is_later((theirs, other_seen): (Dot, &Streams), (ours, seen): (Dot, &Streams)
 }
 
 #[cfg(test)]
-mod tests {
-    use tombolo_causality::{Incarnation, RegionId, ReplicaId};
-    use tombolo_datatypes::DataType;
-    use tombolo_resolvers::ResolverKind;
-
-    use super::*;
-    use crate::{Strategy, StreamPosition, TableShape};
-
-    fn definition(seq: u64, name: &str) -> TableDefinition {
-        let replica = ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1));
-        let shape = TableShape {
-            data_type: DataType::Counter,
-            resolver: ResolverKind::Merge,
-            strategy: Strategy::MultiLeader,
-            consistency: Consistency::Eventual,
-            schema: Arc::default(),
-        };
-        let id = TableId(Dot::new(replica, seq));
-        let name = TableName::new(name).unwrap();
-        TableDefinition::new(id, name, shape)
-    }
-
-    #[test]
-    fn table_ids_are_unique() {
-        let mut catalog = Catalog::default();
-        catalog.define(definition(2, "a"));
-        catalog.define(definition(3, "b"));
-        catalog.define(definition(3, "c"));
-        let tables: Vec<_> = catalog.iter().map(|t| (t.name.as_str(), t.id.0.seq)).collect();
-        assert_eq!(tables, [("a", 2), ("c", 3)]);
-        assert_eq!(catalog.len(), 2);
-        assert!(catalog.remove(&definition(2, "a").id) && catalog.by_name("a").is_none());
-    }
-
-    /// In earlier releases the sequencer ordered the definitions, and a name could clash.
-    /// This happened if an old copy of the sequencer's directory returned after another incarnation reused the name.
-    #[test]
-    fn a_name_clash_resolves_alike_in_either_order() {
-        let (one, mut other) = (definition(8, "a"), definition(1, "a"));
-        other.id.0.replica.incarnation = Incarnation(2);
-        let [mut left, mut right] = [Catalog::default(), Catalog::default()];
-        for (catalog, tables) in [(&mut left, [&one, &other]), (&mut right, [&other, &one])] {
-            for table in tables {
-                catalog.define(table.clone());
-            }
-        }
-        assert_eq!(left, right);
-        assert_eq!(left.by_name("a").map(|table| table.id), Some(other.id));
-        // The shadowed table keeps its items.
-        assert!(left.by_id(&one.id).is_some());
-        assert!(left.remove(&other.id));
-        assert_eq!(left.by_name("a").map(|table| table.id), Some(one.id));
-    }
-
-    #[test]
-    fn altering_a_table_preserves_its_id_and_earlier_clones() {
-        let mut catalog = Catalog::default();
-        catalog.define(definition(1, "a"));
-        let before = catalog.clone();
-        let id = definition(1, "a").id;
-        let by = definition(5, "a").id.0;
-        catalog.alter(&id, Consistency::Session, by);
-        let mut altered = definition(1, "a");
-        altered.shape.consistency = Consistency::Session;
-        altered.altered = Some(by);
-        assert_eq!(catalog.by_name("a").map(|table| &**table), Some(&altered));
-        assert_eq!(altered.last_changed_by(), by);
-        assert_eq!(before.by_name("a").map(|table| table.last_changed_by()), Some(id.0));
-
-        catalog.remove(&id);
-        catalog.alter(&id, Consistency::Eventual, by);
-        assert!(catalog.is_empty());
-    }
-
-    fn at(seq: u64) -> Streams {
-        let at = StreamPosition { seq, ..StreamPosition::default() };
-        [(definition(1, "a").id.0.replica, at)].into_iter().collect()
-    }
-
-    fn of(tables: &[(u64, &str)]) -> Catalog {
-        let mut catalog = Catalog::default();
-        for (seq, name) in tables {
-            catalog.define(definition(*seq, name));
-        }
-        catalog
-    }
-
-    #[test]
-    fn a_merge_tells_new_tables_from_dropped_ones() {
-        // The peer has dropped table 1 and defined table 4.
-        let (ours, theirs) = (of(&[(1, "a"), (2, "b")]), of(&[(2, "b"), (4, "a")]));
-        assert_eq!(ours.joined(&at(2), &theirs, &at(4)), theirs);
-        assert_eq!(theirs.joined(&at(4), &ours, &at(2)), theirs);
-        assert_eq!(ours.joined(&at(2), &ours, &at(2)), ours);
-    }
-
-    #[test]
-    fn a_merge_keeps_the_additions_of_both_sides() {
-        let mut other = definition(1, "c");
-        other.id.0.replica.incarnation = Incarnation(2);
-        let right = [(other.id.0.replica, StreamPosition { seq: 1, ..StreamPosition::default() })];
-        let ours = of(&[(1, "a")]);
-        let mut theirs = Catalog::default();
-        theirs.define(other);
-        let right = right.into_iter().collect();
-        let joined = ours.joined(&at(1), &theirs, &right);
-        assert_eq!(joined, theirs.joined(&right, &ours, &at(1)));
-        assert_eq!(joined.iter().map(|table| table.name.as_str()).collect::<Vec<_>>(), ["a", "c"]);
-    }
-
-    #[test]
-    fn a_merge_keeps_the_recorded_protocol() {
-        let before = of(&[]);
-        let mut after = of(&[]);
-        after.upgrade(4);
-        assert_eq!((before.protocol(), after.protocol()), (0, 4));
-        assert_eq!(before.joined(&at(0), &after, &at(1)), after);
-        assert_eq!(after.joined(&at(1), &before, &at(0)), after);
-    }
-
-    #[test]
-    fn the_catalog_names_the_changes_that_made_it() {
-        let mut catalog = of(&[(1, "a")]);
-        let author = definition(1, "a").id.0.replica;
-        let [other, third] = [2, 3].map(|n| ReplicaId { incarnation: Incarnation(n), ..author });
-        assert_eq!(catalog.named(), [(author, 1)].into_iter().collect());
-        catalog.alter(&definition(1, "a").id, Consistency::Session, Dot::new(other, 1));
-        let address = || crate::MemberAddress::new("x:1").unwrap();
-        let members = Membership::founding([(author.region, address())]);
-        let added =
-            crate::MemberCommand::Add { region: RegionId::new("z").unwrap(), address: address() };
-        catalog.update_members(members.after(added, Dot::new(third, 1)));
-        assert_eq!(catalog.named(), [(author, 1), (other, 1), (third, 1)].into_iter().collect());
-    }
-
-    #[test]
-    fn the_later_definition_wins() {
-        let before = of(&[(1, "a")]);
-        let id = definition(1, "a").id;
-        let mut after = before.clone();
-        after.alter(&id, Consistency::Session, Dot { seq: 3, ..id.0 });
-        assert_eq!(before.joined(&at(2), &after, &at(3)), after);
-        assert_eq!(after.joined(&at(3), &before, &at(2)), after);
-        // The definition arrived in an earlier head, ahead of its stream.
-        assert_eq!(after.joined(&at(1), &before, &at(2)), after);
-    }
-}
+mod tests;

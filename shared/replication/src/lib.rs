@@ -12,6 +12,7 @@
 
 pub mod access;
 pub mod acknowledgements;
+mod alias;
 mod catalog;
 mod chain;
 mod change;

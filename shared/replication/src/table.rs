@@ -77,6 +77,8 @@ pub struct TableDefinition {
     pub id: TableId,
     /// The name by which clients call it.
     pub name: TableName,
+    /// The name that it was defined with, while another table has that and `name` is an alias.
+    pub original_name: Option<TableName>,
     /// Its settings.
     pub shape: TableShape,
     /// The change that last altered it, if any.
@@ -98,6 +100,7 @@ impl TableDefinition {
         Self {
             id,
             name,
+            original_name: None,
             shape,
             altered: None,
             reign,
@@ -105,6 +108,18 @@ impl TableDefinition {
             created_schema: None,
             created_resolver: None,
         }
+    }
+
+    /// Returns the name that it was defined with. Only this one is stored and replicated.
+    pub fn defined_name(&self) -> &TableName {
+        self.original_name.as_ref().unwrap_or(&self.name)
+    }
+
+    /// Returns this table under `name`, which is its defined name or an alias.
+    #[must_use]
+    pub fn served_as(self, name: TableName) -> Self {
+        let original_name = Some(self.defined_name().clone()).filter(|defined| *defined != name);
+        Self { name, original_name, ..self }
     }
 
     /// Returns the shape that the table was created with.

@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use tokio::sync::oneshot;
 use tombolo_causality::Dot;
-use tombolo_replication::TableDefinition;
 use tombolo_replication::idempotency::{LedgerRecord, RecordedBody, RequestIdentity};
 use tombolo_replication::leader::{CatalogCommand, TableCommand, TableOperation, WriteRefusal};
+use tombolo_replication::{TableDefinition, TableName};
 
 use crate::cluster::catalog_order::{Agreed, CatalogOrder, ConfirmationScope, OrderError};
 use crate::error::{SubmitError, TableError};
@@ -49,7 +49,7 @@ impl TableCalls {
         if let Some(entry) = self.recall(request).await? {
             self.metrics.repeated.inc();
             self.catalog_order.confirm(entry.dot, scope).await?;
-            return Ok(TableAnswer::from_record(&entry));
+            return Ok(TableAnswer::from_record(&entry, name));
         }
         self.catalog_order.await_group().await?;
         let (dot, is_unchanged) = match self.agree(command).await? {
@@ -63,7 +63,7 @@ impl TableCalls {
             if is_unchanged {
                 self.metrics.repeated.inc();
             }
-            return Ok(TableAnswer::from_record(&entry));
+            return Ok(TableAnswer::from_record(&entry, name));
         }
         let existed = !creates || is_unchanged;
         if drops {
@@ -111,10 +111,13 @@ impl From<OrderError> for TableError {
 }
 
 impl TableAnswer {
-    fn from_record(entry: &LedgerRecord) -> Self {
+    /// A record holds the table's defined name, and the call may have used its alias as `name`.
+    fn from_record(entry: &LedgerRecord, name: TableName) -> Self {
         let answer = &entry.record.response;
         let table = match &answer.body {
-            RecordedBody::Table(table) => Some(Arc::clone(table)),
+            RecordedBody::Table(table) => {
+                Some(Arc::new(TableDefinition::clone(table).served_as(name)))
+            }
             _ => None,
         };
         Self { dot: entry.dot, existed: answer.existed, table }

@@ -38,6 +38,7 @@ fn table_body(table: &TableDefinition, regions: &[&str]) -> TableBody {
     });
     TableBody {
         name: table.name.as_str().to_owned(),
+        original_name: table.original_name.as_ref().map(TableName::to_string),
         id: table.id.to_string(),
         r#type: table.shape.data_type.name().to_owned(),
         resolver: table.shape.resolver.name().to_owned(),
@@ -72,7 +73,8 @@ pub(crate) async fn list(
 
     let regions = cx.regions();
     let regions = names(&regions);
-    let tables = view.tables().map(|table| table_body(table, &regions)).collect();
+    let mut tables: Vec<_> = view.tables().map(|table| table_body(table, &regions)).collect();
+    tables.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(cx.responses.serialize(StatusCode::OK, &TablesBody { tables }))
 }
 

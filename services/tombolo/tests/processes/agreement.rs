@@ -7,7 +7,7 @@ use tombolo_settings::Settings;
 
 use crate::support::{
     CliRun, Distance, HttpClient, LocalCluster, LocalRegion, RegionClient, WAIT_TIMEOUT, converge,
-    eventually, until,
+    copy_directory, eventually, replace_contents, until,
 };
 
 /// Shortens the wait for a dead member's confirmation.
@@ -144,4 +144,45 @@ fn an_operator_promotes_the_second_of_two_regions() {
     wait_for_voters(b, &["a"]);
     eventually("the first has its vote back", || defines(b, "later"));
     converge(&[a, b]);
+}
+
+#[test]
+fn a_voter_that_was_put_back_hides_no_table() {
+    let mut cluster = LocalCluster::start_with(Distance::None, &short_timeout);
+    for region in cluster.all() {
+        wait_for_voters(region, &["a", "b", "c"]);
+    }
+    eventually("it is defined", || defines(cluster.at("a"), "other"));
+    cluster.converge();
+    let snapshot = cluster.folder().join("snapshot");
+    cluster.at_mut("c").kill();
+    cluster.at_mut("b").kill();
+    copy_directory(&cluster.at("b").data_dir, &snapshot);
+    cluster.at_mut("b").start();
+    eventually("a and b agree", || defines(cluster.at("a"), "orders"));
+    cluster.at("a").put("orders", "1", "paid");
+    cluster.at_mut("a").kill();
+    cluster.at_mut("b").kill();
+    replace_contents(&cluster.at("b").data_dir, &snapshot);
+    cluster.start_together(&["b", "c"]);
+    eventually("b and c agree", || defines(cluster.at("c"), "orders"));
+    cluster.at("c").put("orders", "2", "paid");
+    cluster.at_mut("a").start();
+    assert_eq!(cluster.converge().items, 2);
+
+    let a = cluster.at("a");
+    let hidden = a.get("/v1/tables")["tables"][1].clone();
+    assert_eq!(hidden["original_name"], "orders");
+    let alias = hidden["name"].as_str().unwrap();
+    for region in cluster.all() {
+        let keys = ["orders", alias].map(|table| {
+            region.get(&format!("/v1/tables/{table}/items"))["items"][0]["key"].clone()
+        });
+        assert!(keys == ["1", "2"] || keys == ["2", "1"], "{keys:?}");
+    }
+    assert!(CliRun::at(a, &["doctor"]).expect(4).out.contains(alias));
+    eventually("the group agrees again", || defines(a, "later"));
+    let path = format!("/v1/tables/{alias}");
+    eventually("it is dropped", || a.call("DELETE", &path, None).status == 404);
+    assert!(!CliRun::at(a, &["doctor"]).out.contains(alias));
 }

@@ -77,14 +77,14 @@ impl StoredText {
 }
 
 impl TextSource {
-    /// Fails if the table is dropped or a state transfer runs.
+    /// Fails if the table is dropped or renamed, or a state transfer runs.
     pub(super) fn check_available(&self) -> Result<(), CloseCause> {
         self.view().map(drop)
     }
 
     fn view(&self) -> Result<CheckedView, CloseCause> {
         let view = self.rooms.region.complete_view()?;
-        if view.catalog().by_id(&self.table.id).is_none() {
+        if !view.catalog().serves(&self.table) {
             return Err(CloseCause::Dropped);
         }
         Ok(view)

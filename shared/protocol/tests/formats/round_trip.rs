@@ -10,10 +10,11 @@ use tombolo_datatypes::{
 use tombolo_protocol::{
     BatchFrame, JoinedItem, JournalFrame, JournalFrameBuilder, JournalRecord, RowReplicas,
     StreamStart, change_dot, decode_catalog, decode_change, decode_exceptions, decode_joined_item,
-    decode_position, decode_row, encode_catalog, encode_exceptions, encode_frame,
-    encode_joined_item, encode_position, encode_row, encode_version, row_is_contested, seal,
+    decode_position, decode_row, encode_catalog, encode_definition, encode_exceptions,
+    encode_frame, encode_joined_item, encode_position, encode_row, encode_version,
+    row_is_contested, seal,
 };
-use tombolo_replication::{Catalog, RunningHash, SealedChange, StreamPosition};
+use tombolo_replication::{Catalog, RunningHash, SealedChange, StreamPosition, TableName};
 
 use crate::arbitrary::{frames, values};
 
@@ -254,6 +255,14 @@ proptest! {
         other.upgrade(catalog.protocol());
         prop_assert_eq!(encode_catalog(&other), Ok(bytes.clone()));
         prop_assert_eq!(decode_catalog(&bytes), Ok(catalog));
+    }
+
+    #[test]
+    fn an_alias_is_never_encoded(catalog in values::catalog()) {
+        for table in catalog.iter() {
+            let renamed = (**table).clone().served_as(TableName::new("alias").unwrap());
+            prop_assert_eq!(encode_definition(&renamed), encode_definition(table));
+        }
     }
 
     #[test]

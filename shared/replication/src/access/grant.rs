@@ -5,6 +5,7 @@ use core::str::FromStr;
 
 use super::{Scope, Scopes};
 use crate::TableName;
+use crate::alias::Alias;
 use crate::space::{SpaceName, SpaceNameError};
 
 /// One permission of a principal.
@@ -87,8 +88,18 @@ impl TablePattern {
         if includes(self, other) { Some(other) } else { includes(other, self).then_some(self) }
     }
 
+    /// An alias matches as its original name does, or if it is named in full.
     fn matches(&self, table: &str) -> bool {
-        self.0.strip_suffix('*').map_or(self.0 == table, |prefix| table.starts_with(prefix))
+        match self.0.strip_suffix('*') {
+            Some(prefix) => {
+                table.starts_with(prefix)
+                    && Alias::parse(table).is_none_or(|alias| alias.original_starts_with(prefix))
+            }
+            None => {
+                self.0 == table
+                    || Alias::parse(table).is_some_and(|alias| alias.stands_for(&self.0))
+            }
+        }
     }
 }
 

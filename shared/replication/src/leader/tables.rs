@@ -76,7 +76,9 @@ impl Leader {
         };
         let Some(mut change) = decided else { return Ok(None) };
         if let Some(RequestIdentity { request, .. }) = request {
-            let table = self.catalog().by_name(name.as_str()).map(Arc::clone);
+            // After a drop, another table may have taken the name.
+            let is_drop = matches!(change.body, Body::Drop(_));
+            let table = self.catalog().by_name(name.as_str()).filter(|_| !is_drop).map(Arc::clone);
             let body = table.map_or(RecordedBody::Empty, RecordedBody::Table);
             let response = RecordedResponse { existed, body, ..RecordedResponse::default() };
             change.idempotency = Some(IdempotencyRecord { request, response, life_s: None });

@@ -7,7 +7,7 @@ use tombolo_datatypes::JsonText;
 use tombolo_replication::TableName;
 
 /// The members of a printed table that describe its cluster's state.
-const PRINTED_STATE: [&str; 5] = ["id", "regions", "epoch", "deposed", "warning"];
+const PRINTED_STATE: [&str; 6] = ["id", "original_name", "regions", "epoch", "deposed", "warning"];
 
 #[derive(Debug, PartialEq)]
 pub(super) struct NamedDefinition {
