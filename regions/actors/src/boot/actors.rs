@@ -45,6 +45,8 @@ pub struct Actors {
     pub(crate) identity: Identity,
     /// True if this start has created the storage, so that no earlier run has met a peer.
     pub(crate) is_first_run: bool,
+    /// The id of this start, if all peers have confirmed its incarnation.
+    pub(crate) confirmed_start: Option<tombolo_causality::StartId>,
     pub(crate) started_at_ms: u64,
     pub(crate) replication_address: SocketAddr,
     pub(crate) disk: Arc<dyn Disk>,

@@ -97,6 +97,7 @@ pub(crate) fn actors(
         audit: Arc::new(Audit::start(&disk, &threads.links)),
         backups: Backups::new(&identity.cluster, own, None, &disk),
         is_first_run: false,
+        confirmed_start: None,
         started_at_ms: clock::wall_ms(),
         replication_address: settings.listen.replication,
         feed: FeedParts::new(journal.clone(), wiring.feed, &settings),

@@ -24,7 +24,7 @@ pub(super) fn draw_id(
 }
 
 /// Waits up to `replication.identity_check_ms` until a peer holds the record of the start `id`, if one can.
-pub(super) async fn await_holder(actors: &Actors, id: StartId) {
+pub(crate) async fn await_holder(actors: &Actors, id: StartId) {
     let links = actors.links.all();
     let is_written = actors.data().view().catalog().gate().allows(StartRecord::PROTOCOL_MIN)
         && !actors.health().is_catching_up()

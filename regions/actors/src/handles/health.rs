@@ -7,6 +7,7 @@ use tokio::time::Instant;
 use tombolo_storage::{Exhausted, Lease};
 
 use crate::boot::actors::Actors;
+use crate::boot::start_record;
 use crate::error::{RouteError, SubmitError};
 use crate::status::health::Impairment;
 
@@ -26,6 +27,14 @@ impl<'a> Health<'a> {
     /// The start time, in ms since 1970.
     pub fn started_at_ms(self) -> u64 {
         self.0.started_at_ms
+    }
+
+    /// Waits up to `replication.identity_check_ms` until a peer holds the record of this start. A server calls it
+    /// before it lets clients in.
+    pub async fn await_start_holder(self) {
+        if let Some(id) = self.0.confirmed_start {
+            start_record::await_holder(self.0, id).await;
+        }
     }
 
     /// Returns true if the region accepts commands.

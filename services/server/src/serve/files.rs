@@ -23,6 +23,7 @@ pub(super) async fn run(runner: &Runner<'_>) -> anyhow::Result<()> {
         () = runner.stop.requested() => return Ok(()),
     };
     let region = region.with_text(Arc::new(Yrs));
+    runner.await_start_holder(&region).await;
     let served = runner.serve(&dispatcher, &region);
     runner.announce(region.cluster().replication_address());
     let mut failed = runner.attend(&region, &served).await;

@@ -178,6 +178,7 @@ impl Roles<'_> {
     /// Serves `region` for as long as this node keeps its lease, and then stops it.
     async fn hold(&self, region: &Region, lease: &Lease) -> anyhow::Result<()> {
         let runner = self.runner;
+        runner.await_start_holder(region).await;
         let served = runner.serve(&self.dispatcher, region);
         self.nodes.set_serves_reads(true);
         runner.announce(self.nodes.settings().listen.replication);

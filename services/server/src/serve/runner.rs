@@ -93,6 +93,14 @@ impl<'a> Runner<'a> {
         }
     }
 
+    /// Waits until a peer holds the record of the region's start, or until the stop.
+    pub(super) async fn await_start_holder(&self, region: &Region) {
+        tokio::select! {
+            () = region.health().await_start_holder() => {}
+            () = self.stop.requested() => {}
+        }
+    }
+
     /// Lets `region` answer at `dispatcher`, in all protocols.
     pub(super) fn serve(&self, dispatcher: &SpaceDispatcher, region: &Region) -> ServedRegion {
         let (mounts, redis) = mounts(region, self.pages.clone());
