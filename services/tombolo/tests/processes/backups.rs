@@ -144,9 +144,12 @@ fn a_cluster_is_restored_from_backups_of_different_ages() {
     // No journal has the changes, so regions use state transfer. Wait for it before reading.
     for region in cluster.all() {
         region.wait_caught_up();
-        assert_eq!(region.describe()["version_vector"], json!(summary.vector));
+        // The vector may also have the records of these starts.
+        let shown = &region.describe()["version_vector"];
+        assert!(summary.vector.iter().all(|(replica, seq)| shown[replica] == *seq), "{shown}");
     }
-    assert_eq!(cluster.converge(), summary);
+    let restored = cluster.converge();
+    assert_eq!((restored.digest, restored.items), (summary.digest, summary.items));
     check(&cluster, 3);
     // All regions still accept writes.
     write(&cluster, 4);

@@ -60,6 +60,7 @@ mod rooms;
 mod sequencer;
 mod sessions;
 mod slow_link;
+mod snapshots;
 mod spaces;
 mod state_transfer;
 mod stop;

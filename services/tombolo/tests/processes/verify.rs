@@ -100,13 +100,15 @@ fn alter_b(cluster: &mut LocalCluster, alter: impl FnOnce(&Path)) {
     alter(&cluster.at("b").data_dir);
     cluster.at_mut("b").start();
     cluster.wait_links_of("b", "up");
+    eventually("all have the record of that start", || {
+        let vectors = cluster.all().map(|region| DataSummary::of(region).vector);
+        vectors[0] == vectors[1] && vectors[1] == vectors[2]
+    });
 }
 
 /// Damages items of `b`, which then has the same vector but another digest.
 fn damage_b(cluster: &mut LocalCluster, items: &[(&str, Damage)]) {
     alter_b(cluster, |directory| damage(directory, "notes", items));
-    let [of_a, of_b] = ["a", "b"].map(|name| DataSummary::of(cluster.at(name)));
-    assert_eq!(of_a.vector, of_b.vector);
 }
 
 #[test]

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tombolo_causality::{Dot, RegionId, Session, VersionVector};
-use tombolo_protocol::{SessionKey, decode_session, decode_version, encode_version};
+use tombolo_causality::{Dot, RegionId, Session, StartTag, VersionVector};
+use tombolo_protocol::{SessionKey, decode_session, decode_tagged, encode_tagged};
 use tombolo_replication::Consistency;
 use tombolo_settings::Settings;
 use tombolo_simulation::history::{
@@ -43,6 +43,8 @@ pub(crate) struct RecordingClient {
     session: usize,
     tokens: SessionTokens,
     token: Option<String>,
+    /// The start of each change that an answer has named. A condition must send it back.
+    starts: BTreeMap<Dot, StartTag>,
     key: SessionKey,
     regions: BTreeMap<RegionId, HttpClient>,
     recorder: Arc<Recorder>,
@@ -62,6 +64,7 @@ impl RecordingClient {
             session: 0,
             tokens,
             token: None,
+            starts: BTreeMap::new(),
             key: SessionKey::derive(cluster.id.as_str(), cluster.session_secret.as_str()),
             regions: regions.into(),
             recorder: Arc::clone(recorder),
@@ -93,7 +96,7 @@ impl RecordingClient {
         let (method, body) = request(&asked);
         let path = path(&asked, (table, key), options.level);
         let token = self.token.take();
-        let headers = headers(token.as_deref(), &options);
+        let headers = headers(token.as_deref(), &options, &self.starts);
         let headers: Vec<_> = headers.iter().map(|(name, value)| (*name, &**value)).collect();
         let began = self.recorder.begin();
         let client = self.regions.get_mut(&region).unwrap();
@@ -131,7 +134,7 @@ impl RecordingClient {
     }
 
     fn outcome(
-        &self,
+        &mut self,
         asked: &RecordedRequest,
         sent: Option<&str>,
         level: Option<Consistency>,
@@ -153,8 +156,13 @@ impl RecordingClient {
         let dot = if asked.is_read() { None } else { Some(written(&before, &after)) };
         // The serving region has applied all that the session saw, so the token reveals this item's version.
         let is_in_token = sent.is_none() || level.is_none();
+        self.starts.extend(after.tags().iter().map(|tag| (tag.dot, tag)));
         let version = match reply.body["version"].as_str() {
-            Some(version) => Some(decode_version(version).unwrap()),
+            Some(version) => {
+                let version = decode_tagged(version).unwrap();
+                self.starts.extend(version.tags.iter().map(|tag| (tag.dot, tag)));
+                Some(version.vector)
+            }
             None => {
                 (is_in_token && *asked != RecordedRequest::ReadLost).then(|| after.read().clone())
             }
@@ -204,19 +212,24 @@ fn path(asked: &RecordedRequest, (table, key): (&str, &str), level: Option<Consi
     format!("/v1/tables/{table}/items/{key}{level}")
 }
 
-fn headers(token: Option<&str>, options: &CallOptions) -> Vec<(&'static str, String)> {
+fn headers(
+    token: Option<&str>,
+    options: &CallOptions,
+    starts: &BTreeMap<Dot, StartTag>,
+) -> Vec<(&'static str, String)> {
     let condition = options.condition.as_ref().map(|condition| match condition {
         RecordedCondition::Absent => ("If-None-Match", "*".to_owned()),
         RecordedCondition::Present => ("If-Match", "*".to_owned()),
-        RecordedCondition::Version(version) => ("If-Match", tag(version)),
+        RecordedCondition::Version(version) => ("If-Match", tag(version, starts)),
     });
     let token = token.map(|token| ("Tombolo-Session", token.to_owned()));
     let name = options.idempotency_key.clone().map(|name| ("Idempotency-Key", name));
     [token, condition, name].into_iter().flatten().collect()
 }
 
-fn tag(version: &VersionVector) -> String {
-    format!("\"{}\"", encode_version(version).unwrap())
+fn tag(version: &VersionVector, starts: &BTreeMap<Dot, StartTag>) -> String {
+    let tags = version.dots().filter_map(|dot| starts.get(&dot).copied()).collect();
+    format!("\"{}\"", encode_tagged(version, &tags).unwrap())
 }
 
 /// Returns the item's values in a response, if it has any.
