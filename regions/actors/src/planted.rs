@@ -54,11 +54,13 @@ pub enum Bug {
     DeadlineJudgedLate,
     /// An idempotency key is found only until its layer is in the state.
     StoredKeyForgotten,
+    /// Every start has the same id, so the token of a lost write passes for its successor.
+    StartIdRepeated,
 }
 
 impl Bug {
     /// All bugs.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 16] = [
         Self::AcknowledgedEarly,
         Self::TieToTheLatecomer,
         Self::IncarnationReused,
@@ -74,6 +76,7 @@ impl Bug {
         Self::VoidVersionAccepted,
         Self::DeadlineJudgedLate,
         Self::StoredKeyForgotten,
+        Self::StartIdRepeated,
     ];
 
     /// Its name on the page of findings.
@@ -94,6 +97,7 @@ impl Bug {
             Self::VoidVersionAccepted => "void version accepted",
             Self::DeadlineJudgedLate => "deadline judged late",
             Self::StoredKeyForgotten => "stored key forgotten",
+            Self::StartIdRepeated => "start id repeated",
         }
     }
 }
@@ -132,6 +136,10 @@ pub(crate) fn acknowledge_early<T>(waiting: &mut Vec<T>, notify: impl FnMut(T)) 
 
 pub(crate) fn alter_verdict(verdict: IncarnationVerdict) -> IncarnationVerdict {
     if is_planted(Bug::IncarnationReused) { IncarnationVerdict::LivesOn } else { verdict }
+}
+
+pub(crate) fn alter_start_id(random: u64) -> u64 {
+    if is_planted(Bug::StartIdRepeated) { 1 } else { random }
 }
 
 pub(crate) fn alter_still_runs(still_runs: bool) -> bool {

@@ -208,6 +208,16 @@ counted! {
         WatchCommitted => "watched Redis transaction committed",
         LaggingWatchAborted => "Redis transaction aborted after WATCH in a lagging region",
         RedisRepliesCompared => "Redis list compared with its replies",
+        HotImageBack => "image of a running region put back",
+        ColdImageBack => "image of a stopped region put back",
+        AllPutBack => "all regions of a cluster put back",
+        AgreementForked => "agreed changes forked by voters that were put back",
+        LostVersionRefused => "version of a lost write refused",
+        ReusedVersionRefused => "version refused although its sequences were used again",
+        LostPositionExpired => "position of a lost write expired",
+        LostSessionTold => "session told of a lost write",
+        SurvivingVersionPassed => "version of surviving writes accepted",
+        SurvivingPositionPassed => "position of surviving writes continued",
         HomeMoved => "home moved by an operator",
         FailoverSeen => "unplanned failover seen by a region",
         Promoted => "survivor promoted",
@@ -234,8 +244,8 @@ impl PathKind {
         self >= Self::HomeMoved
     }
 
-    /// Returns true if only the worlds of [`crate::WorldPlan::application`], [`crate::WorldPlan::stock`] or
-    /// [`crate::WorldPlan::devices`] take this path.
+    /// Returns true if only the worlds of [`crate::WorldPlan::application`], [`crate::WorldPlan::stock`],
+    /// [`crate::WorldPlan::devices`] or [`crate::WorldPlan::snapshots`] take this path.
     pub fn is_application_only(self) -> bool {
         (Self::Transferred..Self::HomeMoved).contains(&self)
     }

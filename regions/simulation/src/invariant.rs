@@ -49,6 +49,8 @@ pub enum Invariant {
     Resolved,
     /// The list of spaces keeps every answered change, and only reported erasures.
     Spaces,
+    /// No version, session or position that saw a lost write passes, and no other is refused.
+    Told,
     /// After healing every table serves in every region.
     Available,
     /// A majority agrees, and so does a promoted survivor. The others follow when they return.
@@ -83,6 +85,7 @@ impl Invariant {
             Self::Sellable => "every unit above the floor can be sold",
             Self::Resolved => "regions with the same changes show the same resolved value",
             Self::Spaces => "the list of spaces loses no change and invents no erasure",
+            Self::Told => "a token is refused if it saw a lost write, and only then",
             Self::Available => "every table serves after the faults end",
             Self::Majority => "a majority can decide, and so can a promoted survivor",
             Self::Alive => "a region keeps running as long as its disk works",

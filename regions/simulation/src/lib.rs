@@ -51,6 +51,7 @@ mod scheduled_event;
 mod sliced_batches;
 #[cfg(test)]
 mod slow_loads;
+mod snapshots;
 #[cfg(test)]
 mod space_changes;
 mod strategies;

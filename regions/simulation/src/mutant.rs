@@ -21,6 +21,8 @@ pub enum Mutant {
     HolderUnchecked,
     /// Combined Redis writes lose their last reply, so its connection runs that command again.
     CombinedReplyDropped,
+    /// Versions, sessions and positions lose their start ids on the way to the region.
+    StartIdsIgnored,
 }
 
 impl Mutant {
@@ -32,6 +34,7 @@ impl Mutant {
         Self::SessionIgnored,
         Self::HolderUnchecked,
         Self::CombinedReplyDropped,
+        Self::StartIdsIgnored,
     ];
 
     /// Returns the name of the scenario that shows it.
@@ -43,6 +46,7 @@ impl Mutant {
             Self::SessionIgnored => "a conflict",
             Self::HolderUnchecked => "a frozen holder",
             Self::CombinedReplyDropped => "Redis clients whose home is cut off",
+            Self::StartIdsIgnored => "a move to a copy and back",
         }
     }
 
@@ -55,6 +59,7 @@ impl Mutant {
             Self::SessionIgnored => "session ignored",
             Self::HolderUnchecked => "holder not checked",
             Self::CombinedReplyDropped => "combined reply dropped",
+            Self::StartIdsIgnored => "start ids ignored",
         }
     }
 }

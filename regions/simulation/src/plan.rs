@@ -1,6 +1,7 @@
 //! A plan derives a world's size, faults and region settings from a seed.
 
 mod databases;
+mod snapshots;
 mod stock;
 mod strategies;
 mod thresholds;
@@ -89,6 +90,8 @@ pub struct WorldPlan {
     pub(crate) has_only_redis: bool,
     /// True if some regions keep their storage in databases.
     pub(crate) has_databases: bool,
+    /// True if the world puts images back, and checks only its clients' tokens.
+    pub(crate) has_snapshots: bool,
     /// True if ordinary items count as large.
     pub(crate) has_tiny_thresholds: bool,
     /// True if a witness votes beside the regions. Such a world changes no members.
@@ -194,6 +197,7 @@ impl WorldPlan {
             has_caches: false,
             has_only_redis: false,
             has_databases: false,
+            has_snapshots: false,
             has_tiny_thresholds: false,
             has_witness: false,
             scenario: None,

@@ -10,6 +10,7 @@ mod databases;
 mod disks;
 mod large_items;
 mod links;
+mod snapshots;
 mod step;
 mod stock;
 mod strategies;
@@ -39,7 +40,7 @@ impl Scenario {
     pub fn all() -> impl Iterator<Item = &'static Self> {
         let workloads =
             [strategies::ALL, application::ALL, stock::ALL, databases::ALL, large_items::ALL];
-        [disks::ALL, links::ALL, transfers::ALL, cluster::ALL]
+        [disks::ALL, links::ALL, transfers::ALL, cluster::ALL, snapshots::ALL]
             .into_iter()
             .chain(workloads)
             .flatten()

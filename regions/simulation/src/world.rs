@@ -170,7 +170,13 @@ fn run_to_the_end(plan: &WorldPlan) -> std::io::Result<WorldOutcome> {
     let tasks = Rc::new(LocalSet::new());
     let events = Events::default();
     let lines = LogLines { events: events.clone(), logs_events: plan.logs_events };
-    let world = async { World::new(plan.clone(), &tasks, events).run().await };
+    let world = async {
+        if plan.has_snapshots {
+            Box::pin(crate::snapshots::run(plan.clone(), &tasks, events)).await
+        } else {
+            World::new(plan.clone(), &tasks, events).run().await
+        }
+    };
     Ok(tracing::subscriber::with_default(lines, || tasks.block_on(&runtime, world)))
 }
 

@@ -76,6 +76,8 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
             WorldPlan::devices(seed)
         } else if arguments.databases {
             WorldPlan::databases(seed)
+        } else if arguments.snapshots {
+            WorldPlan::snapshots(seed)
         } else if arguments.strategies {
             WorldPlan::occasional_outage(seed).unwrap_or_else(|| WorldPlan::strategies(seed))
         } else {
@@ -270,6 +272,8 @@ fn explain(arguments: &Simulate, plan: &WorldPlan, failed: &FailedWorld) -> io::
         format!("--devices --run-ms {}", smallest.run_ms)
     } else if arguments.databases {
         format!("--databases --run-ms {}", smallest.run_ms)
+    } else if arguments.snapshots {
+        format!("--snapshots --run-ms {}", smallest.run_ms)
     } else if arguments.strategies {
         format!("--strategies --run-ms {}", smallest.run_ms)
     } else {

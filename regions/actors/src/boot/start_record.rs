@@ -20,7 +20,10 @@ pub(super) fn draw_id(
     if stored != Some(running) {
         return Ok(None);
     }
-    Ok(Some(StartId::from_random(clock::random().map_err(StartError::Random)?)))
+    let random = clock::random().map_err(StartError::Random)?;
+    #[cfg(feature = "planted-bugs")]
+    let random = crate::planted::alter_start_id(random);
+    Ok(Some(StartId::from_random(random)))
 }
 
 /// Waits up to `replication.identity_check_ms` until a peer holds the record of the start `id`, if one can.

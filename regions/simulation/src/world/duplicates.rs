@@ -9,6 +9,7 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use tombolo_causality::ReplicaId;
 use tombolo_region::host::enter;
 use tombolo_region::{Region, StartError};
 
@@ -32,6 +33,8 @@ const SLACK_US: u64 = 200_000;
 
 pub(super) struct Duplicate {
     original: ProcessId,
+    /// The replica that the original ran as when it was copied.
+    replica: Option<ReplicaId>,
     machine: Rc<Machine>,
     disk: SimulatedDisk,
     region: Option<Region>,
@@ -60,6 +63,7 @@ impl World {
         let disk = first.disk.image();
         let hardware = Rc::new(Hardware::new(&self.env.plan));
         let original = first.process();
+        let replica = first.open().map(Region::replica);
         let name = first.name;
         self.duplicates.started += 1;
         let number = self.duplicates.started;
@@ -76,7 +80,7 @@ impl World {
         });
         self.duplicates.running.insert(
             number,
-            Duplicate { original, machine, disk, region: None, started_us, hearers },
+            Duplicate { original, replica, machine, disk, region: None, started_us, hearers },
         );
         let lifetime_us = 3_000_000 + self.env.random.below(15_000_000);
         self.env
@@ -150,7 +154,7 @@ impl World {
                 let replica = region.replica();
                 self.env.log(|| format!("a second process of {name} is admitted as {replica}"));
                 self.env.record_path(PathKind::SecondLetIn);
-                let is_same = first.open().is_some_and(|first| first.replica() == replica);
+                let is_same = duplicate.replica == Some(replica);
                 duplicate.region = Some(region);
                 if was_heard {
                     let detail = format!(
@@ -158,7 +162,7 @@ impl World {
                     );
                     self.env.violations.push(Invariant::I5.violated(detail));
                 }
-                // No peer knew of the original, which may write at any moment. The operator notices both.
+                // It would give its start record a dot that the original may use too. The operator notices both.
                 if is_same {
                     self.end_duplicate(number);
                 }

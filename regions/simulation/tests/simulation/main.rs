@@ -11,6 +11,7 @@ mod journal_faults;
 mod planted_bugs;
 mod redb_crash;
 mod seeds;
+mod snapshots;
 mod stock;
 mod store_crash;
 mod strategies;

@@ -103,3 +103,8 @@ fn a_deadline_that_is_judged_late_is_found() {
 fn a_key_that_is_forgotten_once_it_is_on_disk_is_found() {
     assert_found(Bug::StoredKeyForgotten, "keys that are only on disk");
 }
+
+#[test]
+fn a_start_id_that_is_repeated_is_found() {
+    assert_found(Bug::StartIdRepeated, "a move to a copy and back");
+}

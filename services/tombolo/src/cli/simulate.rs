@@ -35,6 +35,9 @@ pub(crate) struct Simulate {
     /// Test regions in databases: lost answers, restarts, rollbacks and frozen holders.
     #[arg(long, group = "drawn")]
     pub(crate) databases: bool,
+    /// Put regions back to snapshots in random worlds, and check the clients' versions, sessions and positions.
+    #[arg(long, group = "drawn")]
+    pub(crate) snapshots: bool,
     /// Run a scripted scenario, such as "a fork", to reach a state that random worlds seldom do.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["drawn", "mutants"])]
     pub(crate) scenario: Option<String>,

@@ -24,9 +24,12 @@ fn the_same_seed_gives_the_same_trace() {
 
 #[test]
 fn one_seed_gives_one_world_of_each_workload() {
-    for (workload, run_ms) in
-        [("--application", "10000"), ("--devices", "12000"), ("--stock", "15000")]
-    {
+    for (workload, run_ms) in [
+        ("--application", "10000"),
+        ("--devices", "12000"),
+        ("--stock", "15000"),
+        ("--snapshots", "10000"),
+    ] {
         let options = [workload, "--run-ms", run_ms];
         assert_eq!(trace(4, &options), trace(4, &options), "{workload}");
     }
