@@ -120,6 +120,11 @@ impl StartRecords {
         tags.iter().any(|tag| self.is_lost(tag, applied))
     }
 
+    /// Returns false if a tagged change is not `applied`, and its start is not the last one recorded here.
+    pub fn knows_starts(&self, tags: &StartTags, applied: &VersionVector) -> bool {
+        tags.iter().all(|tag| applied.contains(&tag.dot) || self.tag(tag.dot) == tag)
+    }
+
     fn of_region(&self, region: RegionId) -> &[StartRecord] {
         let begin = self.0.partition_point(|it| it.dot.replica.region < region);
         let end = self.0.partition_point(|it| it.dot.replica.region <= region);
@@ -169,6 +174,14 @@ mod tests {
     fn a_change_that_has_not_arrived_is_lost_only_if_its_start_has_ended() {
         assert!(!is_lost(12, Some(60)) && !is_lost(12, Some(7)));
         assert!(is_lost(12, Some(30)) && is_lost(12, None));
+    }
+
+    #[test]
+    fn a_missing_change_must_be_of_the_last_recorded_start() {
+        let records: StartRecords = [record(6, 60)].into_iter().collect();
+        let knows = |tag| records.knows_starts(&[tag].into_iter().collect(), &vector(&[("a", 7)]));
+        assert!(knows(tag(5, None)) && knows(tag(9, Some(60))));
+        assert!(!knows(tag(9, Some(7))));
     }
 
     #[test]

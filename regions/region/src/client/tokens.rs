@@ -89,12 +89,20 @@ impl ClientContext {
 
 impl ClientCall<'_> {
     /// Drops the versions that have seen a lost write from the conditions of `command`.
+    ///
+    /// A write does not wait for stranded changes. If their start is unknown here, they may be lost, and their version
+    /// would cover siblings that it never saw. So it is dropped too.
     pub(super) fn drop_lost_versions(&self, command: &mut WriteCommand) {
         for item in &mut command.items {
             if let Some(Condition::Versions(versions)) = &mut item.condition {
-                versions.retain(|version| !self.is_lost(version));
+                versions.retain(|version| !self.is_lost(version) && self.knows_starts(version));
             }
         }
+    }
+
+    fn knows_starts(&self, version: &TaggedVector) -> bool {
+        let view = self.region.data().borrow_view();
+        view.catalog().starts().knows_starts(&version.tags, view.vector())
     }
 
     /// Returns true if `version` has seen a write that is known to be lost, and counts it.
