@@ -249,8 +249,10 @@ impl SnapshotWorld {
             for other in &self.sites[at + 1..] {
                 for replica in one.holdings.forks_with(&other.holdings) {
                     if !replica.is_agreed() {
-                        let (one, other) = (one.name, other.name);
-                        let detail = format!("{one} and {other} hold two histories of {replica}");
+                        let detail = format!(
+                            "{} and {} hold two histories of {replica}",
+                            one.name, other.name
+                        );
                         return Err(Invariant::I5.violated(detail));
                     }
                     self.coverage.path(PathKind::AgreementForked);

@@ -27,7 +27,7 @@ use crate::machine::{Hardware, Machine};
 use crate::network::RegionIndex;
 
 /// The longest time that a start, a stop or a call may take.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
+const ANSWER_TIMEOUT: Duration = Duration::from_mins(1);
 /// The most attempts to start a region. A peer may still hear the last frames of its earlier process.
 const STARTS_MAX: usize = 5;
 
@@ -216,6 +216,7 @@ impl SnapshotWorld {
 
     /// Learns what the region has committed so far, and checks that it has all changes of its volume.
     fn on_started(&mut self, at: RegionIndex, api: Arc<SiteApi>) -> Result<(), Violation> {
+        self.drain_events()?;
         let site = &mut self.sites[at];
         let name = site.name;
         let journal = api.region.maintenance().journal();

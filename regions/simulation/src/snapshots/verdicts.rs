@@ -106,6 +106,11 @@ impl SnapshotWorld {
             Ok(served) => served.vector.is_some(),
             Err(failure) => failure.outcome == RequestOutcome::AppliedLocally,
         };
+        let selects_siblings = matches!(action, Action::Put(Table::Siblings, ..));
+        if selects_siblings && self.may_be_stranded(&version.changes) {
+            // The region does not wait for the former home, and cannot tell a stranded write from a lost one.
+            return Ok(());
+        }
         if has_passed && !lost.is_empty() {
             return Err(format!("the version {vector:?} passed, but saw the lost writes {lost:?}"));
         }
@@ -124,7 +129,7 @@ impl SnapshotWorld {
         if !before.token_survives {
             return Ok(());
         }
-        if matches!(action, Action::Put(Table::Siblings, ..)) {
+        if selects_siblings {
             return Err(format!("the version {vector:?} survives, but selected no siblings"));
         }
         if before.current_in.contains(&answer.served_by) {

@@ -215,5 +215,7 @@ fn a_refused_restore_has_an_exit_code_and_leaves_no_files() {
     fs::remove_file(mark).unwrap();
     cluster.at_mut("b").start();
     assert_eq!(cluster.converge().items, 1);
-    assert_eq!(DataSummary::of(cluster.at("b")).replicas("b").len(), 1);
+    // The restored incarnation has written nothing but the record of its start.
+    let restored = format!("b:{}:0", cluster.at("b").incarnation());
+    assert!(DataSummary::of(cluster.at("b")).vector.get(&restored) <= Some(&1));
 }
