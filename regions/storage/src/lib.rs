@@ -58,7 +58,7 @@ pub use records::paused_links::PausedLinks;
 pub use records::pending_transfer::PendingTransfer;
 pub use records::reauthored::{ReauthoredReader, ReauthoredWriter};
 pub use records::removal::Removal;
-pub use records::{applied_at, audit, token_file, voter_record};
+pub use records::{applied_at, audit, token_file, unrecorded_losses, voter_record};
 pub use state::redb_backend::{RedbBackend, WriteBufferOptions};
 pub use state::{DatabaseReads, OpenMode};
 pub use store::{Followed, Follower, OverlayOptions, Store, StoreOptions};

@@ -16,4 +16,5 @@ pub(crate) mod reauthored;
 pub(crate) mod removal;
 pub(crate) mod small_file;
 pub mod token_file;
+pub mod unrecorded_losses;
 pub mod voter_record;

@@ -86,6 +86,7 @@ pub struct RaftParticipant {
     /// True once every member has reported to this process or been declared lost.
     has_heard_all: bool,
     last_leader: Option<RegionId>,
+    has_earlier_voter: bool,
     /// The tick since which the group has been beyond repair.
     defunct_since: Option<usize>,
     reads: ReadTracker,
@@ -131,6 +132,7 @@ impl RaftParticipant {
             peers: BTreeMap::new(),
             lost: BTreeSet::new(),
             last_leader: None,
+            has_earlier_voter: false,
             defunct_since: None,
             reads: ReadTracker::default(),
             effects: Effects::default(),
@@ -249,6 +251,7 @@ impl RaftParticipant {
             last_leader: self.last_leader,
             silent: self.participants().filter(is_silent).collect(),
             unready: self.unready_members(),
+            has_earlier_voter: self.has_earlier_voter,
             confirmed: self.reads.confirmed.clone(),
             next_to_apply: self.next_to_apply().filter(|_| self.facts.is_ready).cloned(),
         }

@@ -43,6 +43,8 @@ pub struct Status {
     pub silent: Vec<RegionId>,
     /// Before the first group, the reachable members that delay it: they are not ready, or have another catalog.
     pub unready: Vec<RegionId>,
+    /// True if this process has heard of a seat that its region held under another voter id.
+    pub has_earlier_voter: bool,
     /// The latest confirmed read.
     pub confirmed: Option<ConfirmedRead>,
     /// The agreed change that the region must apply next.

@@ -5,14 +5,15 @@
 //!
 //! From protocol 5 on it uses version 7, which adds nothing. Release 0.3.0 ignores the recorded protocol but refuses
 //! that version, so it opens no state and no backup that may hold later formats. Version 8 adds the spaces, and
-//! version 9 the start records.
+//! version 9 the records of starts and losses.
 
 use tombolo_causality::ReplicaId;
-use tombolo_replication::{AgreedHorizon, Catalog, ExpiryTimes};
+use tombolo_replication::{AgreedHorizon, Catalog, ExpiryTimes, LossRecords};
 
 use crate::definition::{TableV1, decode_table, encode_table};
 use crate::envelope::{append, decode_exact, strip_version, take};
 use crate::function::{FunctionV1, decode_function, encode_function};
+use crate::loss::{LossesV1, decode_losses, encode_losses};
 use crate::members::{MembersV1, MembersV2, decode_members_v2, encode_members_v2, fits_version_1};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::{ascending, at_most, require};
@@ -35,7 +36,7 @@ const WITH_FUNCTIONS: u8 = 6;
 const WITH_PROTOCOL_5: u8 = 7;
 /// The version that appends the spaces to version 7.
 const WITH_SPACES: u8 = 8;
-/// The version that appends the start records to version 8.
+/// The version that appends the records of starts and losses to version 8.
 const WITH_STARTS: u8 = 9;
 const WHAT: &str = "catalog";
 
@@ -66,6 +67,7 @@ pub fn encode_catalog(catalog: &Catalog) -> Result<Vec<u8>, EncodeError> {
     }
     let horizon = horizon.transpose()?;
     let starts = encode_starts(catalog.starts(), &mut replicas)?;
+    let losses = encode_losses(catalog.losses(), &mut replicas)?;
     let tables = (replicas.into_replicas(), tables);
     if let Some(version) = written_version(catalog) {
         let ExpiryTimes { announced_ms, expired_ms } = catalog.expiry_times();
@@ -75,9 +77,11 @@ pub fn encode_catalog(catalog: &Catalog) -> Result<Vec<u8>, EncodeError> {
             WITH_PROTOCOL => append(WHAT, out, &v4),
             WITH_TIMES => append(WHAT, out, &(v4, announced_ms, expired_ms)),
             WITH_SPACES => append(WHAT, out, &(v4, announced_ms, expired_ms, functions, spaces)),
-            WITH_STARTS => {
-                append(WHAT, out, &(v4, announced_ms, expired_ms, functions, spaces, starts))
-            }
+            WITH_STARTS => append(
+                WHAT,
+                out,
+                &(v4, announced_ms, expired_ms, functions, spaces, starts, losses),
+            ),
             _ => append(WHAT, out, &(v4, announced_ms, expired_ms, functions)),
         };
     }
@@ -95,7 +99,7 @@ fn written_version(catalog: &Catalog) -> Option<u8> {
 
 /// Returns the lowest version that holds `catalog`, if that is 4 or later.
 fn recent_version(catalog: &Catalog) -> Option<u8> {
-    if !catalog.starts().is_empty() {
+    if !catalog.starts().is_empty() || *catalog.losses() != LossRecords::default() {
         return Some(WITH_STARTS);
     }
     if !catalog.space_records().is_empty() {
@@ -148,11 +152,12 @@ pub fn decode_catalog(bytes: &[u8]) -> Result<Catalog, DecodeError> {
         WITH_FUNCTIONS..=WITH_STARTS => {
             let ((version_4, announced_ms, expired_ms), rest) = take(WHAT, rest)?;
             let (functions, rest) = take::<Vec<(WireDot, FunctionV1<'_>)>>(WHAT, rest)?;
-            let (spaces, starts): (_, Vec<StartV1>) = match version {
+            let (spaces, starts, losses): (_, Vec<StartV1>, LossesV1) = match version {
                 WITH_STARTS => decode_exact(WHAT, rest)?,
-                WITH_SPACES => (decode_exact(WHAT, rest)?, Vec::new()),
-                _ => decode_exact(WHAT, rest).map(|()| (Vec::new(), Vec::new()))?,
+                WITH_SPACES => (decode_exact(WHAT, rest)?, Vec::new(), LossesV1::default()),
+                _ => decode_exact(WHAT, rest).map(|()| Default::default())?,
             };
+            catalog = catalog.with_losses(decode_losses(&losses, replicas)?);
             for record in decode_starts(&starts, replicas)?.as_slice() {
                 catalog.record_start(*record);
             }

@@ -117,6 +117,7 @@ fn check(change: &Change) -> Result<(), FormatViolation> {
         | Body::DeleteFunction(_)
         | Body::Alter { .. }
         | Body::Members(_)
+        | Body::Loss(_)
         | Body::Start { .. } => Ok(()),
         Body::Spaces(records) => crate::space::check_changed(records, change.dot),
         Body::Announce(items) => at_most("items of a change", items.len(), ITEMS_MAX),

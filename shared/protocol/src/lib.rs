@@ -34,6 +34,7 @@ mod ledger_record;
 pub mod limits;
 mod listener_report;
 mod live;
+mod loss;
 mod members;
 mod page;
 mod position;

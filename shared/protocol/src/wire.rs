@@ -38,6 +38,7 @@ pub(crate) mod body_kind {
     pub(crate) const SPACES: u8 = 18;
     pub(crate) const TENTATIVE_ITEMS: u8 = 20;
     pub(crate) const START: u8 = 21;
+    pub(crate) const LOSS: u8 = 22;
 }
 
 /// A change. The author is replica 0. [`ChangeDecoder`](crate::ChangeDecoder) reads the fields in this order.

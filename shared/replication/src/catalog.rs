@@ -1,7 +1,8 @@
 //! The catalog holds the cluster's totally ordered metadata: tables, functions, members, spaces, the collection
-//! horizon and the protocol that all regions read. It also holds the start records, which need no order.
+//! horizon and the protocol that all regions read. It also holds the records of starts and losses, which need no order.
 
 mod functions;
+mod losses;
 mod spaces;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,8 +13,8 @@ use tombolo_causality::{CollectFew as _, Dot, VersionVector};
 use tombolo_datatypes::Horizon;
 
 use crate::{
-    AgreedHorizon, Consistency, ExpiryTimes, Membership, StartRecord, StartRecords, Streams,
-    TableDefinition, TableId, TableName,
+    AgreedHorizon, Consistency, ExpiryTimes, LossRecords, Membership, StartRecord, StartRecords,
+    Streams, TableDefinition, TableId, TableName,
 };
 
 /// The tables, the functions, the members and the collection horizon. Clones share the definitions.
@@ -29,6 +30,7 @@ pub struct Catalog {
     collected: Option<Arc<AgreedHorizon>>,
     protocol: u8,
     starts: StartRecords,
+    losses: LossRecords,
 }
 
 /// The horizon before any garbage collection.
@@ -154,6 +156,8 @@ impl Catalog {
         joined.protocol = self.protocol.max(other.protocol);
         joined.starts = self.starts.clone();
         joined.starts.join(&other.starts);
+        joined.losses = self.losses.clone();
+        joined.losses.join(&other.losses);
         joined.functions =
             functions::joined((&self.functions, seen), (&other.functions, other_seen));
         joined.spaces = self.spaces.joined(seen, &other.spaces, other_seen);

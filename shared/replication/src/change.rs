@@ -83,6 +83,8 @@ pub enum Body {
         /// Its place among the starts of its region.
         number: u64,
     },
+    /// Records an event that may have lost acknowledged writes.
+    Loss(crate::Loss),
     /// Names items whose values a repair, a rollback or another function has changed at the author. It has no
     /// effect on them, and serves only the change feed.
     Announce(Vec<ItemKey>),

@@ -220,6 +220,7 @@ impl Body {
             Self::Spaces(_) => crate::space::Spaces::PROTOCOL_MIN,
             Self::Upgrade(_) => Gate::FIRST_RECORDED,
             Self::Start { .. } => crate::StartRecord::PROTOCOL_MIN,
+            Self::Loss(_) => crate::Loss::PROTOCOL_MIN,
             Self::Announce(_) => 4,
             Self::Install(_) | Self::DeleteFunction(_) => crate::Function::PROTOCOL_MIN,
             Self::Collect(_, times) => needs(Ttl::PROTOCOL_MIN, times.announced_ms > 0),

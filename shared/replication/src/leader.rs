@@ -15,6 +15,7 @@ mod expiry;
 mod functions;
 mod horizon;
 mod item_write;
+mod losses;
 mod members;
 mod preparation;
 mod pruning;

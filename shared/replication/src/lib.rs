@@ -39,6 +39,7 @@ pub mod intake;
 mod key;
 pub mod lag;
 pub mod leader;
+mod losses;
 mod membership;
 pub mod read_level;
 pub mod read_router;
@@ -71,6 +72,9 @@ pub use gate::Gate;
 pub use history::{HistoryWrite, WriteEffect, history};
 pub use idempotency::IdempotencyRecord;
 pub use key::{ItemKey, Key, KeyError, TableId, TableName, TableNameError};
+pub use losses::{
+    Loss, LossCause, LossRecord, LossRecords, StartFindings, Suspicion, UnrecordedLosses,
+};
 pub use membership::{
     Admission, InvalidMembership, LinkChanges, Member, MemberAddress, MemberAddressError,
     MemberCommand, MemberPlan, Membership, RemovalConvergence, Removed, RemovedIncarnation,

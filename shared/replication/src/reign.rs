@@ -90,6 +90,13 @@ pub struct ReignEnd {
     pub cut: Option<Cut>,
 }
 
+impl ReignEnd {
+    /// Returns true if the holder may have acknowledged writes that its successor lacked. They merge once they arrive.
+    pub fn strands_acknowledged_writes(&self) -> bool {
+        self.fenced_by.is_some() && self.cut.is_none()
+    }
+}
+
 impl Reign {
     /// The number of former reigns that a table remembers, beside older cuts that are still needed.
     pub const ENDS_MAX: usize = 16;

@@ -76,11 +76,12 @@ impl StateDatabase {
         Ok(transaction.commit()?)
     }
 
-    /// Clears the member list and the spaces, which name members, durably.
+    /// Clears the member list, the spaces and the losses, which name members, durably.
     pub(crate) fn clear_members(&self, checkpoint: StateCheckpoint) -> Result<(), StorageError> {
         let before = checkpoint.catalog.clone();
+        let imported = checkpoint.position.streams.vector();
         let without = StateCheckpoint {
-            catalog: checkpoint.catalog.with_members_of(&Catalog::default()).without_spaces(),
+            catalog: checkpoint.catalog.for_another_cluster(imported),
             ..checkpoint
         };
         let mut transaction = self.database.begin_write()?;

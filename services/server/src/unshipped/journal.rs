@@ -145,6 +145,7 @@ fn catalog_effects(body: &Body) -> Result<Vec<(Option<TableId>, ExportedEffect)>
         | Body::Collect(..)
         | Body::Upgrade(_)
         | Body::Start { .. }
+        | Body::Loss(_)
         | Body::Announce(_)
         | Body::Stub(_) => return Ok(Vec::new()),
     };

@@ -37,6 +37,9 @@ impl RaftParticipant {
             return Ok(());
         }
         if let Some(report) = packet.report {
+            let mut seats = report.snapshot.iter().flat_map(|snapshot| &snapshot.seats);
+            self.has_earlier_voter |=
+                seats.any(|(id, seat)| seat.region == self.own.region && *id != self.own.id);
             self.handle_report(from.region, report)?;
             if is_new {
                 self.handle_new_peer(from.region)?;

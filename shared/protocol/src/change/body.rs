@@ -9,6 +9,7 @@ use crate::definition::{
 };
 use crate::envelope::{append, collect_exact, decode_exact};
 use crate::function::{decode_function, decode_function_name, encode_function};
+use crate::loss::{decode_loss, encode_loss};
 use crate::members::{
     decode_members, decode_members_v2, encode_members, encode_members_v2, fits_version_1,
 };
@@ -67,6 +68,7 @@ pub(super) fn encode(
             (body_kind::DELETE_FUNCTION, append("function", Vec::new(), &name.as_str())?)
         }
         Body::Upgrade(protocol) => (body_kind::UPGRADE, vec![*protocol]),
+        Body::Loss(loss) => (body_kind::LOSS, append("loss", Vec::new(), &encode_loss(*loss))?),
         Body::Start { id, number } => {
             (body_kind::START, append("start", Vec::new(), &(id.0, number))?)
         }
@@ -139,6 +141,7 @@ pub(super) fn decode(
             decode_function_name(decode_exact("function", bytes)?).map(Body::DeleteFunction)
         }
         body_kind::UPGRADE => Ok(Body::Upgrade(decode_exact("protocol", bytes)?)),
+        body_kind::LOSS => decode_loss(decode_exact("loss", bytes)?).map(Body::Loss),
         body_kind::START => {
             let (id, number) = decode_exact("start", bytes)?;
             Ok(Body::Start { id: StartId(id), number })

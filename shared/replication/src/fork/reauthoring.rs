@@ -118,6 +118,7 @@ impl Reauthorer {
                 Body::Stub(Vec::new())
             }
             Body::Stub(tables) => Body::Stub(tables.clone()),
+            Body::Loss(loss) => Body::Loss(*loss),
         };
         let mut deps = self.vector(&change.deps);
         deps.raise(dot.replica, common);

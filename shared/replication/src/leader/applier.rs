@@ -9,8 +9,8 @@ use tombolo_resolvers::WriteId;
 use super::{AppliedChange, ApplyError};
 use crate::tentative::{self, Fate, TentativeItem, VoidWrite};
 use crate::{
-    AgreedHorizon, Body, Catalog, Change, Consistency, Exceptions, ItemDelta, ItemKey, Membership,
-    QuarantineReason, StartRecord, Streams, TableDefinition, TableId,
+    AgreedHorizon, Body, Catalog, Change, Consistency, Exceptions, ItemDelta, ItemKey, LossRecord,
+    Membership, QuarantineReason, StartRecord, Streams, TableDefinition, TableId,
 };
 
 /// A region's applied vector, clock, catalog and quarantine.
@@ -133,6 +133,7 @@ impl Applier {
             (None, Body::Start { id, number }) => {
                 self.record_start(StartRecord { dot, id: *id, number: *number });
             }
+            (None, Body::Loss(loss)) => self.record_loss(LossRecord::new(*loss, dot, &change.deps)),
             (None, Body::Announce(_) | Body::Stub(_)) => {}
         }
         self.learn(change);
@@ -179,6 +180,7 @@ impl Applier {
             | Body::Spaces(_)
             | Body::Upgrade(_)
             | Body::Start { .. }
+            | Body::Loss(_)
             | Body::Announce(_)
             | Body::Stub(_) => None,
         }
@@ -287,6 +289,10 @@ impl Applier {
 
     pub(super) fn record_start(&mut self, record: StartRecord) {
         Arc::make_mut(&mut self.catalog).record_start(record);
+    }
+
+    pub(super) fn record_loss(&mut self, record: LossRecord) {
+        Arc::make_mut(&mut self.catalog).record_loss(record);
     }
 
     /// Returns the collection horizon.

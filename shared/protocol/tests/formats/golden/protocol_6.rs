@@ -1,4 +1,4 @@
-//! These fixtures cover the formats of protocol 6: start records, and the tokens with their ids.
+//! These fixtures cover the formats of protocol 6: start records, the tokens with their ids, and losses.
 
 use tombolo_causality::{Dot, Session, StartId, StartTags, TaggedVector, VersionVector};
 use tombolo_protocol::{
@@ -8,18 +8,22 @@ use tombolo_protocol::{
 };
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::Guarantees;
-use tombolo_replication::{Body, Key, StartRecord, StartRecords};
+use tombolo_replication::{
+    Body, Key, Loss, LossCause, LossRecord, LossRecords, StartRecord, StartRecords,
+};
 
 use super::changes::{change, us, vector};
 use super::golden;
 
-pub(crate) const NAMES: [&str; 6] = [
+pub(crate) const NAMES: [&str; 8] = [
     "change-start",
     "catalog-with-starts",
     "version-with-ids",
     "session-with-ids",
     "item-request-with-tags",
     "item-response-with-starts",
+    "change-loss",
+    "catalog-with-losses",
 ];
 
 fn record() -> StartRecord {
@@ -64,6 +68,25 @@ fn start_records_keep_their_bytes() {
     catalog.upgrade(6);
     catalog.record_start(record());
     assert_eq!(decode_catalog(&golden(NAMES[1], &encode_catalog(&catalog).unwrap())), Ok(catalog));
+}
+
+#[test]
+fn loss_records_keep_their_bytes() {
+    let loss = |cause| Loss { at_ms: 1_700_000_000_000, region: us().region, cause };
+    let change = change(3, Body::Loss(loss(LossCause::Empty)));
+    assert_eq!(change.protocol_min(), 6);
+    let bytes = golden(NAMES[6], &seal(change.clone()).unwrap().bytes);
+    assert_eq!(decode_change(&bytes), Ok(change));
+
+    let mut catalog = super::protocol_5::catalog().with_losses(LossRecords::after_import(vector()));
+    catalog.upgrade(6);
+    let causes =
+        [LossCause::Restored, LossCause::Outdated, LossCause::RolledBack, LossCause::Removed];
+    for (seq, cause) in (1..).zip(causes) {
+        let last = [(us(), 300)].into_iter().collect();
+        catalog.record_loss(LossRecord { loss: loss(cause), dot: Dot::new(us(), seq), last });
+    }
+    assert_eq!(decode_catalog(&golden(NAMES[7], &encode_catalog(&catalog).unwrap())), Ok(catalog));
 }
 
 #[test]

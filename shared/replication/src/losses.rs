@@ -1,0 +1,195 @@
+//! The record of losses lists the events that may have lost acknowledged writes.
+//!
+//! Say that region `a` acknowledges a write behind a cut, and then loses its disk. No region knows of that write, so
+//! nothing can list it. The cluster can only notice that `a` came back empty. It keeps that fact in the catalog, so that
+//! no report claims to be complete.
+//!
+//! A record is an ordinary change of one region. It needs no majority, and the records need no order.
+
+mod unrecorded;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
+
+pub use self::unrecorded::{StartFindings, Suspicion, UnrecordedLosses};
+
+/// The kind of event that may have lost writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum LossCause {
+    /// A member came back with an empty directory.
+    Empty,
+    /// A member came back from a backup.
+    Restored,
+    /// A member came back with an old copy of its directory.
+    Outdated,
+    /// A member's database has lost commits.
+    RolledBack,
+    /// A member was removed as lost, or while it was unreachable.
+    Removed,
+}
+
+/// An event that may have lost acknowledged writes. Losses sort by their time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Loss {
+    /// The time at which it was noticed, in ms since 1970.
+    pub at_ms: u64,
+    /// The region whose writes may be lost.
+    pub region: RegionId,
+    /// The kind of event.
+    pub cause: LossCause,
+}
+
+/// A loss that a change has recorded.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LossRecord {
+    /// The event.
+    pub loss: Loss,
+    /// The change that records it.
+    pub dot: Dot,
+    /// The last changes of the region that the record's author had. Only later ones can be lost.
+    pub last: VersionVector,
+}
+
+/// The latest losses of a cluster, the oldest first. Clones share them.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct LossRecords {
+    records: Arc<Vec<LossRecord>>,
+    imported: Arc<VersionVector>,
+}
+
+impl LossCause {
+    /// Returns the name in the API.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Empty => "empty",
+            Self::Restored => "restored",
+            Self::Outdated => "outdated",
+            Self::RolledBack => "rolled_back",
+            Self::Removed => "removed",
+        }
+    }
+}
+
+impl Loss {
+    /// The first protocol that reads the record of a loss.
+    pub const PROTOCOL_MIN: u8 = 6;
+}
+
+impl LossRecord {
+    /// Returns the record that the change `dot` makes, whose author has `seen` these changes.
+    pub fn new(loss: Loss, dot: Dot, seen: &VersionVector) -> Self {
+        let earlier = writes_of(loss.region, seen).filter(|(replica, _)| *replica != dot.replica);
+        Self { loss, dot, last: earlier.collect() }
+    }
+
+    /// Returns true unless `replica` belongs to another region, or the `applied` changes show that it began after the loss.
+    fn may_have_hit(&self, replica: ReplicaId, applied: &VersionVector) -> bool {
+        let is_later = self.last.get(&replica) == 0 && applied.get(&replica) > 0;
+        self.loss.region == replica.region && !is_later
+    }
+}
+
+impl LossRecords {
+    /// The most records of a cluster. The oldest are dropped first.
+    pub const RECORDS_MAX: usize = 64;
+
+    /// Returns the empty record of a cluster that begins with the `imported` changes of another cluster's backup.
+    pub fn after_import(imported: VersionVector) -> Self {
+        Self { records: Arc::default(), imported: Arc::new(imported) }
+    }
+
+    /// Returns the changes that came from another cluster. They show no earlier directory of a member.
+    pub fn imported(&self) -> &VersionVector {
+        &self.imported
+    }
+
+    /// Returns the records, the oldest first.
+    pub fn as_slice(&self) -> &[LossRecord] {
+        &self.records
+    }
+
+    /// Returns true if `loss` is recorded.
+    pub fn contains(&self, loss: Loss) -> bool {
+        self.records.iter().any(|record| record.loss == loss)
+    }
+
+    /// Adds a record. The result does not depend on the order of additions.
+    pub fn add(&mut self, record: LossRecord) {
+        let key = |it: &LossRecord| (it.loss, it.dot);
+        let Err(at) = self.records.binary_search_by_key(&key(&record), key) else { return };
+        let records = Arc::make_mut(&mut self.records);
+        records.insert(at, record);
+        if records.len() > Self::RECORDS_MAX {
+            records.remove(0);
+        }
+    }
+
+    /// Adds all that `other` knows.
+    pub fn join(&mut self, other: &Self) {
+        Arc::make_mut(&mut self.imported).join(&other.imported);
+        other.records.iter().for_each(|record| self.add(record.clone()));
+    }
+
+    /// Returns the latest loss that may have taken writes of `replica`, in a region that has `applied` these changes.
+    pub fn latest_of(&self, replica: ReplicaId, applied: &VersionVector) -> Option<Loss> {
+        let mut others = self.records.iter().rev().filter(|it| it.dot.replica != replica);
+        others.find(|record| record.may_have_hit(replica, applied)).map(|record| record.loss)
+    }
+
+    /// Returns the incarnations that had ended before one of the records among `changes`.
+    fn ended_before(&self, changes: &VersionVector) -> BTreeSet<ReplicaId> {
+        let records = self.records.iter().filter(|record| changes.contains(&record.dot));
+        records.flat_map(|record| record.last.iter()).map(|(replica, _)| replica).collect()
+    }
+}
+
+/// Returns the entries of `vector` that `region` has written by itself.
+fn writes_of(region: RegionId, vector: &VersionVector) -> impl Iterator<Item = (ReplicaId, u64)> {
+    vector.iter().filter(move |(replica, _)| replica.region == region && !replica.is_agreed())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixtures::{region, replica_id};
+
+    fn record(at_ms: u64, seen: &VersionVector) -> LossRecord {
+        let loss = Loss { at_ms, region: region("a"), cause: LossCause::Empty };
+        LossRecord::new(loss, Dot::new(replica_id("a", 2), at_ms), seen)
+    }
+
+    #[test]
+    fn the_oldest_losses_are_dropped_in_any_order() {
+        let count = LossRecords::RECORDS_MAX as u64 + 2;
+        let mut forward = LossRecords::default();
+        let mut backward = LossRecords::default();
+        for at_ms in 1..=count {
+            forward.add(record(at_ms, &VersionVector::new()));
+            backward.add(record(count + 1 - at_ms, &VersionVector::new()));
+        }
+        assert_eq!(forward, backward);
+        assert_eq!(forward.as_slice().len(), LossRecords::RECORDS_MAX);
+        assert_eq!(forward.as_slice()[0].loss.at_ms, 3);
+        forward.join(&backward);
+        assert_eq!(forward, backward);
+    }
+
+    #[test]
+    fn a_loss_spares_other_regions_and_later_incarnations() {
+        let [lost, author, later, unheard] = [1, 2, 3, 4].map(|nth| replica_id("a", nth));
+        let other = replica_id("b", 1);
+        let mut applied: VersionVector = [(lost, 5), (other, 9)].into_iter().collect();
+        let mut records = LossRecords::default();
+        records.add(record(1, &applied));
+        assert_eq!(records.as_slice()[0].last, [(lost, 5)].into_iter().collect());
+
+        applied.raise(later, 1);
+        let is_hit = |replica| records.latest_of(replica, &applied).is_some();
+        assert_eq!([lost, unheard].map(is_hit), [true; 2]);
+        assert_eq!([author, later, other].map(is_hit), [false; 3]);
+    }
+}
