@@ -5,6 +5,7 @@ pub(crate) mod agreement;
 pub(crate) mod catalog_order;
 pub(crate) mod homes;
 pub(crate) mod horizon_proposer;
+pub(crate) mod loss_recorder;
 pub(crate) mod members;
 pub(crate) mod replicas;
 pub(crate) mod roster;

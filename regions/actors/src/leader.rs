@@ -20,6 +20,7 @@ mod large_join;
 mod layers;
 mod listeners;
 mod loads;
+mod loss_record;
 pub(crate) mod materializer;
 mod messages;
 mod prepared;
@@ -63,6 +64,7 @@ pub(crate) use self::large_join::join_beside;
 pub(crate) use self::layers::{ResizeOverlay, SealForPins, SealForReplay};
 pub(crate) use self::listeners::Listeners;
 pub use self::listeners::{CommitContext, CommitListener, LimitedTable};
+pub(crate) use self::loss_record::RecordLoss;
 use self::materializer::{CloseState, MaterializerActor};
 pub use self::messages::{AnsweredItems, WriteAnswer};
 pub(crate) use self::messages::{

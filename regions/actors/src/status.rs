@@ -3,6 +3,7 @@
 pub(crate) mod feed_status;
 pub(crate) mod health;
 pub(crate) mod home_clock;
+pub(crate) mod loss_status;
 pub(crate) mod membership_status;
 pub(crate) mod membership_view;
 pub mod metrics;

@@ -25,6 +25,7 @@ use crate::host::watch;
 use crate::peers::links::LinkState;
 use crate::peers::links::{Link, Links, RequestPath};
 use crate::status::health::RegionHealth;
+use crate::status::loss_status::LossStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::transfer_status::TransferStatus;
 
@@ -37,6 +38,7 @@ pub struct Replicas {
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) transfer: Arc<TransferStatus>,
     pub(crate) health: Arc<RegionHealth>,
+    pub(crate) losses: Arc<LossStatus>,
     pub(crate) published: watch::Receiver<u64>,
     pub(crate) amnesia: AtomicBool,
     /// The last time that a region with amnesia was copying a peer's state, in monotonic ms.

@@ -10,6 +10,7 @@ use tombolo_causality::RegionId;
 use tombolo_storage::Removal;
 use tombolo_storage::disk::Disk;
 
+use crate::status::loss_status::LossStatus;
 use crate::status::membership_view::MembershipView;
 
 #[derive(Debug)]
@@ -20,6 +21,7 @@ pub(crate) struct MembershipStatus {
     reported_by: OnceLock<RegionId>,
     has_stopped_writes: AtomicBool,
     yields_lead: AtomicBool,
+    pub(crate) losses: Arc<LossStatus>,
 }
 
 impl MembershipStatus {
@@ -33,6 +35,7 @@ impl MembershipStatus {
         let reported_by = removal.map_or_else(OnceLock::new, |removal| removal.told_by.into());
         Self {
             own,
+            losses: Arc::new(LossStatus::new(Arc::clone(&disk))),
             disk,
             membership,
             reported_by,

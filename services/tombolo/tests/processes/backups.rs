@@ -15,7 +15,7 @@ use tempfile::TempDir;
 
 use crate::support::{
     CliRun, DataSummary, Distance, FeedConsumer, LocalCluster, LocalRegion, WriteLoad, WriteTally,
-    tombolo,
+    column, eventually, tombolo,
 };
 
 /// A cluster whose regions may write backups below a directory.
@@ -144,9 +144,14 @@ fn a_cluster_is_restored_from_backups_of_different_ages() {
     // No journal has the changes, so regions use state transfer. Wait for it before reading.
     for region in cluster.all() {
         region.wait_caught_up();
-        assert_eq!(region.describe()["version_vector"], json!(summary.vector));
     }
-    assert_eq!(cluster.converge(), summary);
+    eventually("each region has recorded its restore", || {
+        let members = cluster.at("a").call_admin("GET", "/v1/members").expect(200);
+        column(&members["losses"], "cause") == json!(["restored", "restored", "restored"])
+    });
+    let restored = cluster.converge();
+    assert_eq!((&restored.digest, restored.items), (&summary.digest, summary.items));
+    assert!(summary.vector.iter().all(|(replica, seq)| restored.vector[replica] == *seq));
     check(&cluster, 3);
     // All regions still accept writes.
     write(&cluster, 4);
@@ -212,5 +217,7 @@ fn a_refused_restore_has_an_exit_code_and_leaves_no_files() {
     fs::remove_file(mark).unwrap();
     cluster.at_mut("b").start();
     assert_eq!(cluster.converge().items, 1);
-    assert_eq!(DataSummary::of(cluster.at("b")).replicas("b").len(), 1);
+    eventually("b has recorded its restore", || {
+        DataSummary::of(cluster.at("b")).replicas("b").len() == 2
+    });
 }

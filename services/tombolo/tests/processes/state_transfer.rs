@@ -249,9 +249,8 @@ fn state_transfer_restores_a_lost_directory() {
     converge(&cluster);
     cluster.at_mut("c").kill_and_wipe();
     cluster.at_mut("c").start_and_catch_up();
-    let summary = converge(&cluster);
     eventually("c has caught up", || has_caught_up(cluster.at("c")));
-    assert_eq!(summary.replicas("c").len(), 1);
+    eventually("c has recorded its loss", || converge(&cluster).replicas("c").len() == 2);
     let c = cluster.at("c");
     assert_eq!(c.value("notes", "of_c"), "written while away");
     c.put("notes", "anew", 1);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::join;
 use tombolo_protocol::Probe;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::journal::JournalReader;
@@ -9,6 +10,7 @@ use tombolo_storage::journal::JournalReader;
 use super::Wiring;
 use crate::boot::threads::Threads;
 use crate::cluster::homes::Homes;
+use crate::cluster::loss_recorder::LossRecorder;
 use crate::cluster::replicas::Replicas;
 use crate::host::clock::{monotonic_ms, ms};
 use crate::host::watch;
@@ -28,6 +30,7 @@ impl Wiring<'_> {
             views: Arc::clone(self.views),
             transfer: Arc::clone(self.transfer),
             health: Arc::clone(self.health),
+            losses: Arc::clone(&self.membership_status.losses),
             published: published.clone(),
             amnesia: has_amnesia.into(),
             copied_ms: monotonic_ms().into(),
@@ -62,12 +65,20 @@ impl Wiring<'_> {
         threads.links.run_essential("health reporting task", move || {
             announcer.announce_impairments(heartbeat)
         });
-        if has_amnesia {
-            let replicas = Arc::clone(&replicas);
-            let disk = Arc::clone(disk);
-            let catalog_order = open.tables.catalog_order.clone();
-            threads.links.run(move || replicas.recover(disk, catalog_order));
-        }
+        let catalog_order = open.tables.catalog_order.clone();
+        let mut recorder = LossRecorder::new(Arc::clone(&replicas), catalog_order.clone());
+        let recovering = Arc::clone(&replicas);
+        let disk = Arc::clone(disk);
+        threads.links.run(move || async move {
+            // The recorder must see an added region while that is still joining.
+            recorder.catch_up().await;
+            let recovery = async {
+                if has_amnesia {
+                    recovering.recover(disk, catalog_order).await;
+                }
+            };
+            join(recovery, recorder.run()).await;
+        });
         (replicas, homes)
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 use tombolo_causality::RegionId;
 use tombolo_replication::leader::{TableCommand, TableOperation};
-use tombolo_replication::{Cut, Holder, ReignEnd, Strategy, TableDefinition, Takeover};
+use tombolo_replication::{Cut, Holder, Loss, ReignEnd, Strategy, TableDefinition, Takeover};
 
 use super::obstacles::TableTransition;
 use super::stranded::{StrandedWrite, search};
@@ -32,6 +32,8 @@ pub struct HomeReport {
     pub stranded: Vec<StrandedWrite>,
     /// The reason why there may be more.
     pub incomplete: Option<String>,
+    /// The latest event that may have lost acknowledged writes of a former home. No list can have those.
+    pub loss: Option<Loss>,
     /// The result of the move, in a dry run.
     pub preview: Option<MovePreview>,
 }
@@ -165,12 +167,22 @@ impl Homes {
         deadline: Instant,
     ) -> Result<HomeReport, RequestError> {
         let home = table.shape.strategy.home().ok_or(NO_HOME)?;
+        let losses = self.replicas.losses.all(self.replicas.own, &self.replicas.views);
+        let view = self.replicas.views.load_full();
+        let merging = ends.iter().filter(|end| end.cut.is_none());
+        let loss = merging.filter_map(|end| losses.latest_of(end.replica, view.vector())).max();
         if !ends.is_empty() && Instant::now() >= deadline {
             let incomplete =
                 Some("timed out listing stranded writes; request this table alone".to_owned());
-            return Ok(HomeReport { table, home, stranded: Vec::new(), incomplete, preview: None });
+            return Ok(HomeReport {
+                table,
+                home,
+                stranded: Vec::new(),
+                incomplete,
+                loss,
+                preview: None,
+            });
         }
-        let view = self.replicas.views.load_full();
         let log = self.journal.log();
         let of = Arc::clone(&table);
         let rule = self.stranded_rule;
@@ -183,6 +195,6 @@ impl Homes {
             None if is_whole => None,
             None => Some(TRUNCATED.to_owned()),
         };
-        Ok(HomeReport { table, home, stranded, incomplete, preview: None })
+        Ok(HomeReport { table, home, stranded, incomplete, loss, preview: None })
     }
 }

@@ -9,8 +9,8 @@ use std::sync::atomic::Ordering;
 use futures_util::future::join_all;
 use tokio::time::Instant;
 use tombolo_causality::{CollectFew as _, RegionId};
-use tombolo_replication::Reconfiguration;
 use tombolo_replication::leader::ReignStep;
+use tombolo_replication::{Loss, Reconfiguration};
 
 use super::{Homes, ROUND, WatchedTable};
 use crate::host::clock::monotonic_ms;
@@ -73,9 +73,10 @@ impl Homes {
         let members = self.replicas.membership.members();
         let regions = members.members().iter().map(|member| member.region);
         let fit: Vec<_> = regions.filter(|region| replicas.is_fit(*region)).collect();
-        let steps = |holders: &[RegionId]| -> Vec<ReignStep> {
+        let steps = |holders: &[RegionId], unsure: &[RegionId]| -> Vec<ReignStep> {
             let is_back = |region: &&RegionId| {
-                fit.contains(region) && holders.contains(region) || !members.contains(**region)
+                fit.contains(region) && holders.contains(region) && !unsure.contains(region)
+                    || !members.contains(**region)
             };
             let step = |watched: &WatchedTable| {
                 let reign = &watched.table.reign;
@@ -90,11 +91,46 @@ impl Homes {
             tables.iter().filter_map(step).collect()
         };
         let all: Vec<_> = members.members().iter().map(|member| member.region).collect();
-        if steps(&all).is_empty() {
+        if steps(&all, &[]).is_empty() {
             return Vec::new();
         }
         // The wait would delay a deposal, so it covers only the regions that can answer.
-        steps(&self.replicate(|holders| fit.iter().all(|region| holders.contains(region))).await)
+        let holders = self.replicate(|holders| fit.iter().all(|it| holders.contains(it))).await;
+        steps(&holders, &self.homes_with_unknown_losses(tables, &holders).await)
+    }
+
+    /// Returns the deposed homes among `returned` that may have lost stranded writes, and have not said so yet.
+    ///
+    /// They stay deposed meanwhile. Otherwise a report would call its list of stranded writes complete.
+    async fn homes_with_unknown_losses(
+        &self,
+        tables: &[WatchedTable],
+        returned: &[RegionId],
+    ) -> Vec<RegionId> {
+        let replicas = &self.replicas;
+        let view = replicas.views.load_full();
+        if !view.catalog().gate().allows(Loss::PROTOCOL_MIN) {
+            return Vec::new();
+        }
+        let mut suspects = BTreeSet::new();
+        for reign in tables.iter().map(|watched| &watched.table.reign) {
+            for end in reign.ends.iter().filter(|end| end.strands_acknowledged_writes()) {
+                let region = end.replica.region;
+                let link = replicas.links.get(&region);
+                if reign.deposed.contains(&region)
+                    && returned.contains(&region)
+                    && link.is_some_and(|link| link.progress().known.replica() != Some(end.replica))
+                    && view.catalog().losses().latest_of(end.replica, view.vector()).is_none()
+                {
+                    suspects.insert(region);
+                }
+            }
+        }
+        let deadline = Instant::now() + ROUND;
+        let asked = suspects.into_iter().map(async |region| {
+            (!replicas.catch_up_with_counted(region, deadline).await).then_some(region)
+        });
+        join_all(asked).await.into_iter().flatten().collect()
     }
 
     /// Returns the regions that hold everything applied here, once they are `enough` or a round has passed.

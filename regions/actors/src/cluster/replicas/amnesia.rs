@@ -47,7 +47,7 @@ impl Replicas {
     }
 
     /// Waits until this region has applied what each member had at a time when it had the changes `since`.
-    async fn catch_up(&self, since: &VersionVector) {
+    pub(crate) async fn catch_up(&self, since: &VersionVector) {
         let mut goals = BTreeMap::new();
         loop {
             for link in self.links.all() {

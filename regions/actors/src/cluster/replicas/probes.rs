@@ -8,7 +8,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout_at};
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Probe, ProbeReply};
-use tombolo_replication::ItemKey;
+use tombolo_replication::{ItemKey, Loss};
 use tombolo_storage::View;
 
 use super::Replicas;
@@ -130,6 +130,20 @@ impl Replicas {
         reply.replica == replica && self.wait_until_applied(&reply.vector, deadline).await
     }
 
+    /// Waits until this region has applied all that `peer` holds now. Returns false if that takes too long, or if the
+    /// peer does not count.
+    pub(crate) async fn catch_up_with_counted(&self, peer: RegionId, deadline: Instant) -> bool {
+        let Ok(probed) = self.probe(peer, &Probe::default(), deadline).await else { return false };
+        probed.counts && self.wait_until_applied(&probed.reply.vector, deadline).await
+    }
+
+    /// Returns true if this region has lost writes, and could have recorded that, but has not yet.
+    fn owes_loss_record(&self) -> bool {
+        let view = self.views.load();
+        view.catalog().gate().allows(Loss::PROTOCOL_MIN)
+            && self.losses.notice(&view).has_loss_of(self.own.region)
+    }
+
     /// Returns the changes to `item` in `view`, or the whole vector without an item.
     pub async fn changes(
         view: &Arc<View>,
@@ -163,7 +177,8 @@ impl ForwardHandler for Replicas {
 impl Replicas {
     async fn reply(&self, from: RegionId, body: &[u8]) -> ForwardReply {
         let headers = self.own_headers();
-        let status = if self.has_amnesia() { NOT_AUTHORITATIVE } else { ANSWERED };
+        let may_lack_writes = self.has_amnesia() || self.owes_loss_record();
+        let status = if may_lack_writes { NOT_AUTHORITATIVE } else { ANSWERED };
         match self.reply_to(body).await {
             Ok(body) => ForwardReply { status, headers, body },
             Err(error) => self.refuse(from, &*error),

@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 use tombolo_causality::RegionId;
 use tombolo_protocol::{Purpose, RefusalCode};
 use tombolo_replication::{
-    MemberCommand, Membership, Preset, RemovalConvergence, Strategy, majority,
+    LossRecords, MemberCommand, Membership, Preset, RemovalConvergence, Strategy, majority,
 };
 use tombolo_settings::PeerAddress;
 
@@ -42,6 +42,11 @@ impl Cluster<'_> {
     /// Returns the members as this region knows them.
     pub fn members(self) -> Arc<Membership> {
         self.0.membership.members()
+    }
+
+    /// Returns the events that may have lost acknowledged writes, with those that this region has yet to record.
+    pub fn losses(self) -> LossRecords {
+        self.0.membership_status.losses.all(self.0.replica(), &self.0.views)
     }
 
     /// Returns the members with their pending confirmations.

@@ -1,0 +1,165 @@
+//! This task turns the losses that a region notices into [records](tombolo_replication::LossRecords).
+//!
+//! A record is a write, and the members refuse a write from behind their collection horizon. So the region first catches
+//! up: with one peer that has lost nothing, or with every member. Only then does it know whether it is merely joining.
+
+use core::pin::pin;
+use core::time::Duration;
+use std::sync::Arc;
+
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep};
+use tombolo_causality::VersionVector;
+use tombolo_replication::{Loss, LossCause};
+use tombolo_storage::with_causes;
+
+use super::catalog_order::CatalogOrder;
+use super::replicas::Replicas;
+use crate::error::SubmitError;
+use crate::host::clock::wall_ms;
+use crate::leader::RecordLoss;
+
+/// The pause between two attempts.
+const PAUSE: Duration = Duration::from_millis(100);
+/// The time for a peer's answer and its changes.
+const PEER_WAIT: Duration = Duration::from_secs(1);
+
+/// The members with which the region is known to have caught up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum CaughtUp {
+    Unknown,
+    WithAll,
+}
+
+#[derive(Debug)]
+pub(crate) struct LossRecorder {
+    replicas: Arc<Replicas>,
+    order: CatalogOrder,
+    /// True while the file of unrecorded losses lags behind.
+    is_unstored: bool,
+}
+
+impl LossRecorder {
+    pub(crate) fn new(replicas: Arc<Replicas>, order: CatalogOrder) -> Self {
+        Self { replicas, order, is_unstored: false }
+    }
+
+    /// Works until nothing is left to record, or the region has caught up with every member.
+    pub(crate) async fn catch_up(&mut self) {
+        let replicas = Arc::clone(&self.replicas);
+        let since = VersionVector::new();
+        let mut with_all = pin!(replicas.catch_up(&since));
+        loop {
+            self.attempt(CaughtUp::Unknown).await;
+            if self.is_done() {
+                return;
+            }
+            tokio::select! {
+                biased;
+                () = &mut with_all => return self.attempt(CaughtUp::WithAll).await,
+                () = sleep(PAUSE) => {}
+            }
+        }
+    }
+
+    /// Records what [`Self::catch_up`] has left, and every later removal.
+    pub(crate) async fn run(mut self) {
+        loop {
+            while !self.is_done() {
+                sleep(PAUSE).await;
+                self.attempt(CaughtUp::WithAll).await;
+            }
+            self.replicas.losses.added().await;
+            self.catch_up().await;
+        }
+    }
+
+    fn is_done(&self) -> bool {
+        !self.is_unstored && self.replicas.losses.unrecorded().is_empty()
+    }
+
+    async fn attempt(&mut self, caught_up: CaughtUp) {
+        self.notice(caught_up);
+        self.store().await;
+        let is_due = !self.replicas.losses.unrecorded().losses.is_empty()
+            && self.replicas.membership.gate().allows(Loss::PROTOCOL_MIN)
+            && !self.replicas.transfer.is_running()
+            && !self.order.membership_status.has_stopped_writes();
+        if !is_due || caught_up == CaughtUp::Unknown && !self.catch_up_with_a_peer().await {
+            return;
+        }
+        self.excuse_joining();
+        let losses = self.replicas.losses.unrecorded().losses.clone();
+        for loss in losses {
+            if let Err(error) = self.record(loss).await {
+                tracing::debug!(%error, "cannot record a possible loss of writes; retrying");
+                break;
+            }
+        }
+        self.store().await;
+    }
+
+    /// Weighs the evidence about the region's own directory.
+    fn notice(&self, caught_up: CaughtUp) {
+        let agreement = self.order.agreement.status();
+        let mut unrecorded = self.replicas.losses.notice(&self.replicas.views.load());
+        if agreement.has_earlier_voter {
+            unrecorded.notice_earlier_voter(wall_ms());
+        }
+        if !self.order.membership_status.is_member() {
+            unrecorded.excuse(self.replicas.own.region);
+        }
+        if caught_up == CaughtUp::WithAll {
+            // An empty directory learns of an earlier voter before it joins the Raft group.
+            let is_open = |cause| cause == LossCause::Empty && agreement.snapshot.is_none();
+            unrecorded.suspicion.take_if(|suspicion| !is_open(suspicion.cause));
+            drop(unrecorded);
+            self.excuse_joining();
+        }
+    }
+
+    /// An added region begins empty, and finds the writes of any removed member of its name.
+    fn excuse_joining(&self) {
+        let own = self.replicas.own.region;
+        if self.replicas.membership.members().is_joining(own) {
+            self.replicas.losses.unrecorded().excuse(own);
+        }
+    }
+
+    /// Returns true once the region has all changes of one peer that has lost nothing.
+    async fn catch_up_with_a_peer(&self) -> bool {
+        for link in self.replicas.links.all() {
+            if self.replicas.is_usable(link.peer)
+                && self.replicas.catch_up_with_counted(link.peer, Instant::now() + PEER_WAIT).await
+            {
+                return true;
+            }
+        }
+        false
+    }
+
+    async fn record(&self, loss: Loss) -> Result<(), SubmitError> {
+        let (reply, durable) = oneshot::channel();
+        let sent = self.order.leader.send(RecordLoss { loss, reply }).await;
+        sent.map_err(|_| SubmitError::Stopping)?;
+        durable.await.unwrap_or(Err(SubmitError::Stopping))?;
+        self.replicas.losses.unrecorded().losses.retain(|other| *other != loss);
+        tracing::warn!(
+            region = %loss.region,
+            cause = loss.cause.name(),
+            "acknowledged writes may be lost; `tombolo members` lists the event"
+        );
+        Ok(())
+    }
+
+    async fn store(&mut self) {
+        let stored = self.replicas.losses.store().await;
+        if let (Err(error), false) = (&stored, self.is_unstored) {
+            tracing::warn!(
+                error = with_causes(error),
+                "cannot write the file of unrecorded losses; retrying"
+            );
+        }
+        self.is_unstored = stored.is_err();
+    }
+}

@@ -1,0 +1,99 @@
+//! The loss status holds the [losses that this region has yet to record](UnrecordedLosses), and keeps their file current.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use arc_swap::ArcSwap;
+use tokio::sync::Notify;
+use tombolo_causality::{Dot, RegionId, ReplicaId};
+use tombolo_replication::{Loss, LossCause, LossRecord, LossRecords, UnrecordedLosses};
+use tombolo_storage::disk::Disk;
+use tombolo_storage::{StorageError, View, unrecorded_losses};
+
+use crate::host;
+use crate::host::clock::wall_ms;
+
+#[derive(Debug)]
+pub(crate) struct LossStatus {
+    disk: Arc<dyn Disk>,
+    unrecorded: Mutex<UnrecordedLosses>,
+    /// The content of the file, or `None` while that is unknown.
+    stored: Mutex<Option<UnrecordedLosses>>,
+    added: Notify,
+}
+
+impl LossStatus {
+    pub(crate) fn new(disk: Arc<dyn Disk>) -> Self {
+        let stored = Mutex::new(Some(UnrecordedLosses::default()));
+        Self { disk, unrecorded: Mutex::default(), stored, added: Notify::new() }
+    }
+
+    /// Reads what the last run has left.
+    pub(crate) fn load(&self) -> Result<(), StorageError> {
+        let read = unrecorded_losses::read(&*self.disk)?;
+        *lock(&self.stored) = Some(read.clone());
+        *self.unrecorded() = read;
+        Ok(())
+    }
+
+    pub(crate) fn unrecorded(&self) -> MutexGuard<'_, UnrecordedLosses> {
+        lock(&self.unrecorded)
+    }
+
+    /// Brings the file up to date; durable at return.
+    pub(crate) async fn store(self: &Arc<Self>) -> Result<(), StorageError> {
+        if self.stored.try_lock().is_ok_and(|stored| stored.as_ref() == Some(&*self.unrecorded())) {
+            return Ok(());
+        }
+        let status = Arc::clone(self);
+        let written = host::blocking(move || status.store_blocking()).await;
+        written.map_err(|error| StorageError::Disk(std::io::Error::other(error.to_string())))?
+    }
+
+    fn store_blocking(&self) -> Result<(), StorageError> {
+        let mut stored = lock(&self.stored);
+        let current = self.unrecorded().clone();
+        *stored = None;
+        unrecorded_losses::write(&*self.disk, &current)?;
+        *stored = Some(current);
+        Ok(())
+    }
+
+    /// Notes that `region` was removed as lost.
+    pub(crate) fn add_removal(&self, region: RegionId) {
+        self.unrecorded().add(Loss { at_ms: wall_ms(), region, cause: LossCause::Removed });
+        self.added.notify_one();
+    }
+
+    /// Waits until a removal has been added since the last call.
+    pub(crate) async fn added(&self) {
+        self.added.notified().await;
+    }
+
+    /// Looks for a loss of the own directory in `view`, and returns the status.
+    pub(crate) fn notice(&self, view: &View) -> MutexGuard<'_, UnrecordedLosses> {
+        let mut unrecorded = self.unrecorded();
+        unrecorded.notice_writes(view.catalog().losses(), view.vector(), wall_ms());
+        unrecorded
+    }
+
+    /// Returns the recorded losses, and those that the replica `own` is about to record.
+    pub(crate) fn all(&self, own: ReplicaId, views: &ArcSwap<View>) -> LossRecords {
+        // Read these first: a loss leaves them only after a view has its record.
+        let unrecorded = self.unrecorded().losses.clone();
+        let view = views.load();
+        let mut all = view.catalog().losses().clone();
+        let next = Dot::new(own, view.vector().get(&own) + 1);
+        let is_joining = view.catalog().members().is_some_and(|it| it.is_joining(own.region));
+        for loss in unrecorded {
+            let is_excused = is_joining && loss.region == own.region;
+            if !is_excused && !all.contains(loss) {
+                all.add(LossRecord::new(loss, next, view.vector()));
+            }
+        }
+        all
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
