@@ -49,6 +49,8 @@ pub enum Invariant {
     Resolved,
     /// The list of spaces keeps every answered change, and only reported erasures.
     Spaces,
+    /// A loss that a peer can notice is on record, and none is invented.
+    Recorded,
     /// After healing every table serves in every region.
     Available,
     /// A majority agrees, and so does a promoted survivor. The others follow when they return.
@@ -83,6 +85,7 @@ impl Invariant {
             Self::Sellable => "every unit above the floor can be sold",
             Self::Resolved => "regions with the same changes show the same resolved value",
             Self::Spaces => "the list of spaces loses no change and invents no erasure",
+            Self::Recorded => "every noticeable loss is on record, and none is invented",
             Self::Available => "every table serves after the faults end",
             Self::Majority => "a majority can decide, and so can a promoted survivor",
             Self::Alive => "a region keeps running as long as its disk works",

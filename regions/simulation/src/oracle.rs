@@ -86,6 +86,8 @@ pub(crate) struct Oracle {
     pub(crate) lost: BTreeSet<Dot>,
     /// The changes that were lost at some time. A copy of a directory may have brought them back since.
     pub(crate) once_lost: BTreeSet<Dot>,
+    /// A change that its own region lacked at its latest loss of data, while another region held it.
+    pub(crate) noticeable_loss: Option<Dot>,
     /// The lost dots that were reused, because no other region had seen them.
     pub(crate) reused: BTreeSet<Dot>,
     /// The content of lost changes, in case a region turns out to hold their effects.
@@ -112,6 +114,7 @@ impl Oracle {
             lost: BTreeSet::new(),
             once_lost: BTreeSet::new(),
             reused: BTreeSet::new(),
+            noticeable_loss: None,
             has_partial_streams: false,
             models_items: true,
             lost_changes: BTreeMap::new(),

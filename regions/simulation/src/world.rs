@@ -12,6 +12,7 @@ mod forks;
 mod impostor;
 mod joins;
 mod large_items;
+mod losses;
 mod observations;
 mod operators;
 mod outages;

@@ -47,7 +47,7 @@ impl MembershipLog {
     pub(crate) fn learn(&mut self, change: &Change) -> Result<(), Violation> {
         let is_of_items = matches!(
             change.body,
-            Body::Items(_) | Body::Announce(_) | Body::Stub(_) | Body::Start { .. }
+            Body::Items(_) | Body::Announce(_) | Body::Stub(_) | Body::Start { .. } | Body::Loss(_)
         );
         if is_of_items && self.by_version.is_empty() {
             return Ok(());

@@ -26,9 +26,18 @@ impl Oracle {
             let text = format!("{replica} had {seq} durable changes, but recovered {found}");
             return Err(Invariant::I1.violated(text));
         }
+        if !missing.is_empty() {
+            self.noticeable_loss = None;
+        }
         for (replica, seq) in missing {
             for lost in vector.get(&replica) + 1..=seq {
                 self.drop_holder(region, Dot::new(replica, lost));
+            }
+            let first = Dot::new(replica, vector.get(&replica) + 1);
+            let is_own = replica.region == self.names[region] && !replica.is_agreed();
+            let is_held = self.streams.get(&replica).is_some_and(|it| it.len() as u64 >= first.seq);
+            if is_own && is_held {
+                self.noticeable_loss = Some(first);
             }
         }
         // Changes that became durable without an acknowledgement are read from the journal later.

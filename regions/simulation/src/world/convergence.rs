@@ -129,6 +129,7 @@ impl World {
                 let checked = self.env.oracle.check_renamed();
                 self.env.check(checked);
                 self.check_all();
+                self.check_losses();
                 self.count_conflicts();
                 if !self.env.oracle.has_partial_streams {
                     let violations = self.check_history();
