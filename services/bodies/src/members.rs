@@ -1,6 +1,7 @@
 //! These bodies answer `/v1/members` and `/v1/promotion`.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
@@ -15,6 +16,10 @@ pub struct MembersBody {
     pub members: Vec<MemberBody>,
     /// Regions that were members, and were not added again.
     pub removed: Vec<RemovedMemberBody>,
+    /// The latest events that may have lost acknowledged writes, the oldest first.
+    #[serde(default)]
+    #[cfg_attr(feature = "openapi", schema(required))]
+    pub losses: Vec<LossBody>,
     #[serde(default)]
     #[cfg_attr(feature = "openapi", schema(required))]
     pub agreement: AgreementBody,
@@ -78,6 +83,20 @@ pub struct RemovedMemberBody {
     pub behind: Vec<String>,
 }
 
+/// An event that may have lost acknowledged writes.
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Loss))]
+pub struct LossBody {
+    /// The region whose writes may be lost.
+    pub region: String,
+    /// It came back `empty`, `restored` or `outdated`, its database was `rolled_back`, or it was `removed` as lost.
+    pub cause: String,
+    /// The time at which that was noticed.
+    pub at: String,
+    /// Its last known changes: the highest sequence, per replica. Only later ones can be lost.
+    pub last: BTreeMap<String, u64>,
+}
+
 /// The Raft group that decides tables and members, as far as this region knows.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Agreement))]
@@ -108,6 +127,21 @@ pub struct PromotionBody {
     /// The regions that the new majority excludes; empty if a majority answered anyway.
     pub without: Vec<String>,
     pub agreement: AgreementBody,
+}
+
+/// States the event and its effect, without a capital or a full stop.
+impl fmt::Display for LossBody {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let event = match self.cause.as_str() {
+            "empty" => "came back empty",
+            "restored" => "came back from a backup",
+            "outdated" => "came back with an old copy of its data",
+            "rolled_back" => "found its database rolled back",
+            "removed" => "was removed as lost",
+            _ => "lost data",
+        };
+        write!(f, "{} {event} at {}, so writes that only it held may be lost", self.region, self.at)
+    }
 }
 
 impl AgreementBody {

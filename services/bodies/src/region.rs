@@ -292,7 +292,7 @@ impl RegionBody {
     }
 
     /// Returns the time since `at`, by this region's clock.
-    fn age(&self, at: &str) -> Option<Duration> {
+    pub fn age(&self, at: &str) -> Option<Duration> {
         let now = humantime::parse_rfc3339(&self.clock).ok()?;
         Some(now.duration_since(humantime::parse_rfc3339(at).ok()?).unwrap_or_default())
     }

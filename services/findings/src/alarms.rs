@@ -6,6 +6,7 @@ mod clocks;
 mod homes;
 mod items;
 mod links;
+mod losses;
 mod redis;
 pub(crate) mod regions;
 pub(crate) mod security;
@@ -26,5 +27,6 @@ pub fn alarms(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding> {
     alarms.extend(redis::alarms(status));
     alarms.extend(agreement::alarms(status));
     alarms.extend(clocks::alarms(status));
+    alarms.extend(losses::alarms(status));
     alarms
 }

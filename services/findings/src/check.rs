@@ -72,6 +72,9 @@ checks! {
     Items("items")
         running: "a bounded counter below its floor; a custom resolver that fails"
         stopped: ""
+    Losses("losses")
+        running: "an event of the last seven days that [may have lost acknowledged writes](losses.md)"
+        stopped: ""
     Memory("memory")
         running: "memory near its limit"
         stopped: ""

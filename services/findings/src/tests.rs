@@ -2,6 +2,7 @@
 
 mod capacity;
 mod homes;
+mod losses;
 mod spaces;
 
 use serde_json::{Value, json};

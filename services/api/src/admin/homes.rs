@@ -6,12 +6,13 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use tombolo_bodies::homes::{FailoverBody, HomeBody, MoveResultBody, StrandedWriteBody};
-use tombolo_causality::RegionId;
+use tombolo_causality::{RegionId, VersionVector};
 use tombolo_region::{HomeReport, MovePreview, StrandedWrite, find_table};
 use tombolo_replication::access::{Grants, Scope};
 use tombolo_replication::leader::Condition;
 use tombolo_replication::{TableDefinition, Takeover};
 
+use crate::admin::members::loss_body;
 use crate::data::versions::VersionEncoder;
 use crate::http::rfc3339;
 use crate::problem::{Problem, excerpt};
@@ -169,13 +170,15 @@ fn names(regions: impl IntoIterator<Item = RegionId>) -> Vec<String> {
 }
 
 fn home_body(cx: &ApiContext, grants: &Grants, report: HomeReport) -> Result<HomeBody, Problem> {
-    let HomeReport { table, home, mut stranded, mut incomplete, preview } = report;
+    let HomeReport { table, home, mut stranded, incomplete, loss, preview } = report;
+    let mut notes = Vec::from_iter(incomplete);
+    notes.extend(loss.map(|loss| loss_body(loss, &VersionVector::new()).to_string()));
     let count = stranded.len();
     stranded.retain(|write| grants.may_read(table.name.as_str(), write.key.as_str()));
     if stranded.len() < count {
         let hidden =
             format!("the token may not read {} of the stranded writes", count - stranded.len());
-        incomplete = Some(incomplete.map_or(hidden.clone(), |cause| format!("{cause}; {hidden}")));
+        notes.push(hidden);
     }
     let reason = cx.region.cluster().homes().outage(&table);
     let view = cx.region.data().view();
@@ -200,8 +203,8 @@ fn home_body(cx: &ApiContext, grants: &Grants, report: HomeReport) -> Result<Hom
         dry_run: preview.is_some(),
         result: preview.map(move_result_body),
         stranded: stranded.collect::<Result<_, _>>()?,
-        stranded_complete: incomplete.is_none(),
-        note: incomplete,
+        stranded_complete: notes.is_empty(),
+        note: (!notes.is_empty()).then(|| notes.join("; ")),
     })
 }
 

@@ -4,14 +4,15 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderValue;
 use serde_json::{Map, Value};
-use tombolo_bodies::members::{MemberBody, MembersBody, RemovedMemberBody, TransferBody};
-use tombolo_causality::{CollectFew as _, RegionId};
+use tombolo_bodies::members::{LossBody, MemberBody, MembersBody, RemovedMemberBody, TransferBody};
+use tombolo_causality::{CollectFew as _, RegionId, VersionVector};
 use tombolo_region::{MemberAnswer, MembershipReport};
 use tombolo_replication::state_transfer::TransferProgress;
-use tombolo_replication::{MemberAddress, MemberCommand};
+use tombolo_replication::{Loss, MemberAddress, MemberCommand};
 use tombolo_settings::PeerAddress;
 
 use crate::admin::agreement::{agreement_body, names};
+use crate::http::rfc3339;
 use crate::problem::{Problem, excerpt};
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
@@ -24,6 +25,15 @@ fn transfer_body(
     TransferProgress { donor, phase, done, total, left_ms }: TransferProgress,
 ) -> TransferBody {
     TransferBody { donor: donor.to_string(), phase: phase.name().to_owned(), done, total, left_ms }
+}
+
+pub(super) fn loss_body(Loss { at_ms, region, cause }: Loss, last: &VersionVector) -> LossBody {
+    LossBody {
+        region: region.to_string(),
+        cause: cause.name().to_owned(),
+        at: rfc3339::text(at_ms),
+        last: last.iter().map(|(replica, seq)| (replica.to_string(), seq)).collect_few(),
+    }
 }
 
 /// Answers `GET /v1/members`.
@@ -50,11 +60,13 @@ pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
             warnings: Vec::new(),
         });
     let protocol = cx.region.data().view().catalog().protocol();
+    let losses = cx.region.cluster().losses();
     let body = MembersBody {
         epoch: members.epoch(),
         orderer: orderer.to_string(),
         members: listed.collect(),
         removed: removed.collect(),
+        losses: losses.as_slice().iter().map(|it| loss_body(it.loss, &it.last)).collect(),
         agreement: agreement_body(&cx.region.cluster().agreement()),
         protocol: (protocol > 0).then_some(protocol),
         warnings: fragile_tables(cx).into_iter().collect(),

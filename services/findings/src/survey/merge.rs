@@ -10,8 +10,8 @@ use crate::finding::Finding;
 use crate::format;
 
 /// Findings whose ids begin like this have one cause in all spaces, although their figures may differ.
-const SHARED_IDS: [&str; 7] =
-    ["certificate-", "clock-", "held-", "isolated-", "jwks-", "setting-", "upgrade"];
+const SHARED_IDS: [&str; 8] =
+    ["certificate-", "clock-", "held-", "isolated-", "jwks-", "loss-", "setting-", "upgrade"];
 
 /// The findings so far. Their words do not name their spaces yet.
 pub(super) struct MergedFindings<'a> {

@@ -3,7 +3,7 @@
 use serde_json::json;
 use tombolo_bodies::links::{LinkBody, LinksBody};
 use tombolo_bodies::members::{
-    MemberBody, MembersBody, PromotionBody, RemovedMemberBody, TransferBody,
+    LossBody, MemberBody, MembersBody, PromotionBody, RemovedMemberBody, TransferBody,
 };
 
 use super::CommandContext;
@@ -69,6 +69,20 @@ fn removed_row(removed: &RemovedMemberBody) -> [String; 4] {
     [plain(&removed.region), state.to_owned(), "-".to_owned(), unconfirmed]
 }
 
+fn print_losses(cx: &mut CommandContext<'_>, losses: &[LossBody]) -> Result<(), CliError> {
+    if losses.is_empty() {
+        return Ok(());
+    }
+    let mut grid = Grid::new(["REGION", "CAUSE", "NOTICED AT", "LAST KNOWN CHANGES"]);
+    for LossBody { region, cause, at, last } in losses {
+        let last: Vec<_> = last.iter().map(|(replica, seq)| format!("{replica}:{seq}")).collect();
+        let last = if last.is_empty() { "-".to_owned() } else { last.join(",") };
+        grid.row([region, cause, at, &last].map(|cell| plain(cell)));
+    }
+    cx.printer.line("\nThese events may have lost acknowledged writes:")?;
+    Ok(cx.printer.grid(&mut grid)?)
+}
+
 /// The longest silence of a healthy peer, which sends several heartbeats a second.
 const SILENCE_MS: u64 = 5_000;
 
@@ -114,7 +128,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
     match arguments.action.as_ref().unwrap_or(&MembersSubcommand::List) {
         MembersSubcommand::List => {
             let reply = cx.client.send(RestCall::new("GET", &admin, all))?;
-            let MembersBody { orderer, members, removed, agreement, warnings, .. } =
+            let MembersBody { orderer, members, removed, losses, agreement, warnings, .. } =
                 reply.read()?;
             warn(&warnings);
             if cx.printer.format == OutputFormat::Json {
@@ -132,7 +146,8 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
             for row in rows.chain(witnesses).chain(removed.iter().map(removed_row)) {
                 grid.row(row);
             }
-            Ok(cx.printer.grid(&mut grid)?)
+            cx.printer.grid(&mut grid)?;
+            print_losses(cx, &losses)
         }
         MembersSubcommand::Promote => promote(cx, &admin),
         MembersSubcommand::Add { region, replication } => {

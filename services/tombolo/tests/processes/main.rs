@@ -41,6 +41,7 @@ mod init;
 mod kill;
 mod linearizable;
 mod local_region;
+mod losses;
 mod man_pages;
 mod manual;
 mod members;
