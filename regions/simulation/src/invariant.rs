@@ -51,6 +51,8 @@ pub enum Invariant {
     Spaces,
     /// No version, session or position that saw a lost write passes, and no other is refused.
     Told,
+    /// A loss that a peer can notice is on record, and none is invented.
+    Recorded,
     /// After healing every table serves in every region.
     Available,
     /// A majority agrees, and so does a promoted survivor. The others follow when they return.
@@ -86,6 +88,7 @@ impl Invariant {
             Self::Resolved => "regions with the same changes show the same resolved value",
             Self::Spaces => "the list of spaces loses no change and invents no erasure",
             Self::Told => "a token is refused if it saw a lost write, and only then",
+            Self::Recorded => "every noticeable loss is on record, and none is invented",
             Self::Available => "every table serves after the faults end",
             Self::Majority => "a majority can decide, and so can a promoted survivor",
             Self::Alive => "a region keeps running as long as its disk works",

@@ -18,4 +18,5 @@ pub(crate) mod refused_writes;
 pub(crate) mod removal;
 pub(crate) mod small_file;
 pub mod token_file;
+pub mod unrecorded_losses;
 pub mod voter_record;

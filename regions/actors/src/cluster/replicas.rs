@@ -26,6 +26,7 @@ use crate::host::watch;
 use crate::peers::links::LinkState;
 use crate::peers::links::{Link, Links, RequestPath};
 use crate::status::health::RegionHealth;
+use crate::status::loss_status::LossStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::transfer_status::TransferStatus;
 
@@ -38,6 +39,7 @@ pub struct Replicas {
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) transfer: Arc<TransferStatus>,
     pub(crate) health: Arc<RegionHealth>,
+    pub(crate) losses: Arc<LossStatus>,
     pub(crate) published: watch::Receiver<u64>,
     pub(crate) amnesia: AtomicBool,
     /// The changes that the directory held at the start.
