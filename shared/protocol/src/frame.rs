@@ -20,6 +20,7 @@ mod tables;
 use serde::{Deserialize, Serialize};
 use tombolo_agreement::Packet;
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
+use tombolo_replication::fork::StartIds;
 use tombolo_replication::reconciler::{Compare, Compared, Offer, Offered};
 use tombolo_replication::state_transfer::{Pull, PullAll, Pulled, TransferProgress};
 use tombolo_replication::{RunningHash, StreamPosition};
@@ -180,6 +181,11 @@ pub enum Frame {
         /// The running hash, or `None` if the log does not cover that sequence.
         hash: Option<RunningHash>,
     },
+    /// A request for the starts of the sender's region, since
+    /// [`StartRecord::PROTOCOL_MIN`](tombolo_replication::StartRecord::PROTOCOL_MIN). They locate a fork without a log.
+    RequestStarts,
+    /// The response to a request for starts.
+    Starts(StartIds),
     /// An agreement packet, for the receiver to handle or relay.
     Agreement(Box<Packet>),
     /// A piece of a larger frame.

@@ -5,10 +5,12 @@
 use core::num::NonZeroU32;
 
 use serde::{Deserialize, Serialize};
-use tombolo_causality::{Dot, StartId, StartTag, StartTags, VersionVector};
+use tombolo_causality::{Dot, ReplicaId, StartId, StartTag, StartTags, VersionVector};
+use tombolo_replication::fork::StartIds;
 use tombolo_replication::{StartRecord, StartRecords};
 
 use crate::DecodeError;
+use crate::envelope::{append, decode_exact};
 use crate::limits::STREAMS_MAX;
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::{ascending, at_most, require};
@@ -81,9 +83,26 @@ pub(crate) fn decode_starts(
     Ok(records.into_iter().collect())
 }
 
+/// Appends the starts of one region to a frame.
+pub(crate) fn encode_start_ids(
+    out: Vec<u8>,
+    ids: &StartIds,
+) -> Result<Vec<u8>, crate::EncodeError> {
+    let wire: Vec<_> = ids.iter().map(|(dot, id)| (dot.replica, dot.seq, id.0)).collect();
+    append(WHAT, out, &wire)
+}
+
+pub(crate) fn decode_start_ids(bytes: &[u8]) -> Result<StartIds, DecodeError> {
+    let wire: Vec<(ReplicaId, u64, NonZeroU32)> = decode_exact(WHAT, bytes)?;
+    at_most("starts of a region", wire.len(), StartRecords::PER_REGION_MAX)?;
+    ascending(WHAT, wire.iter().map(|(replica, seq, _)| (replica, seq)))?;
+    require(WHAT, wire.iter().all(|(_, seq, _)| *seq > 0))?;
+    Ok(wire.into_iter().map(|(replica, seq, id)| (Dot::new(replica, seq), StartId(id))).collect())
+}
+
 #[cfg(test)]
 mod tests {
-    use tombolo_causality::{Incarnation, RegionId, ReplicaId};
+    use tombolo_causality::{Incarnation, RegionId};
 
     use super::*;
 

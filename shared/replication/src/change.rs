@@ -49,6 +49,13 @@ impl Change {
         is_own || self.deps.contains(other)
     }
 
+    /// Returns true if a region with this collection horizon refuses the change.
+    pub fn is_behind(&self, horizon: &VersionVector) -> bool {
+        // An agreed change touches no item, so it cannot bring a removed one back.
+        let is_agreed = self.dot.replica.is_agreed() && !matches!(self.body, Body::Items(_));
+        !is_agreed && !self.has_seen_all(horizon)
+    }
+
     /// Returns true if its author had applied all of `horizon`.
     pub fn has_seen_all(&self, horizon: &VersionVector) -> bool {
         horizon.iter().all(|(replica, seq)| self.has_seen(&Dot::new(replica, seq)))

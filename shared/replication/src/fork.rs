@@ -11,16 +11,25 @@
 //! replica. They keep their values, stamps and causes, so they stay concurrent with the peers' history.
 //! Changes of later incarnations depend on the replaced dots and are reauthored too.
 //!
+//! A stream that the members refuse as behind their horizon counts as forked at their position. [`RefusalScan`]
+//! finds it.
+//!
 //! Recovery deliberately undoes nothing. It discards any state that could mix both histories, and the peers
 //! supply a new one.
 
 mod attachments;
 mod common_point;
+mod left_over;
 mod reauthoring;
+mod refusals;
+mod start_ids;
 
 pub use self::attachments::AttachmentEmbedder;
 pub use self::common_point::{CommonPoint, SearchStep};
-pub use self::reauthoring::{ForkedReplica, LeftOver, ReauthoredChange, Reauthorer};
+pub use self::left_over::{LeftOver, LeftOverCause};
+pub use self::reauthoring::{ForkedReplica, ReauthoredChange, Reauthorer};
+pub use self::refusals::{MemberProgress, RefusalScan};
+pub use self::start_ids::{StartIds, fork_points, start_ids};
 
 #[cfg(test)]
 mod tests;

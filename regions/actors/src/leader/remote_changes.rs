@@ -59,14 +59,10 @@ impl LeaderActor {
                 Err(error @ ApplyError::BeforeHorizon { dot }) => {
                     let code = RefusalCode::BeforeTheCut;
                     // Name the sender, which has the change. Its author may have an empty directory by now.
-                    let remedy = if dot.replica.region == sender {
-                        "run `tombolo recover-fork` on it (see docs/operating/forked-history.md)"
-                    } else {
-                        "start that region on an empty one (see docs/reference/disks.md)"
-                    };
                     let detail = format!(
                         "{error}; keep the data directory of {sender}, which may hold writes that no \
-                         other region has, and {remedy}"
+                         other region has, and run `tombolo recover-fork` on it (see \
+                         docs/operating/forked-history.md)"
                     );
                     return self.reject((dot, sender), code, detail, ctx);
                 }

@@ -1,5 +1,5 @@
-//! Fork recovery repairs an old copy of a directory that took writes before it reached its peers. It rewrites
-//! those writes under a new incarnation, and the peers supply the rest.
+//! Fork recovery repairs a directory whose writes the members refuse, as forked or as behind their horizon. It
+//! rewrites those writes under a new incarnation, and the peers supply the rest.
 //!
 //! ```text
 //! stopped:  find the fork point ─▶ rewrite later changes into a new directory ─▶ swap the directories
@@ -17,9 +17,10 @@ mod rewrite;
 mod search;
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use tombolo_causality::{Dot, RegionId, ReplicaId};
-use tombolo_replication::fork::LeftOver;
+use tombolo_replication::Catalog;
 use tombolo_storage::StorageError;
 use tombolo_storage::disk::DiskOpenError;
 
@@ -33,18 +34,10 @@ use crate::error::StartError;
 /// The result of a fork recovery.
 #[derive(Clone, Debug)]
 pub struct ForkRecovery {
-    /// The incarnation whose history forked, or one of them if several did.
-    pub from: ReplicaId,
-    /// The last sequence that both histories share.
-    pub common: u64,
-    /// The new author of the changes after the fork.
-    pub successor: ReplicaId,
-    /// The number of rewritten changes, including those of later incarnations, which depend on them.
-    pub reauthored: u64,
-    /// The number of other regions' changes that are carried over because no peer has them.
-    pub carried: u64,
-    /// The parts of changes that cannot be rewritten.
-    pub left_over: Vec<LeftOver>,
+    /// The content of the new directory.
+    pub rewritten: Rewritten,
+    /// The old directory's catalog, which names the tables of the listed writes.
+    pub catalog: Arc<Catalog>,
     /// The new path of the old directory.
     pub old_directory: PathBuf,
 }
@@ -65,9 +58,10 @@ pub enum ForkRecoveryError {
     /// The directory is empty.
     #[error("the data directory is empty")]
     EmptyDirectory,
-    /// No peer knows another history.
+    /// No peer knows another history, or refuses a change.
     #[error(
-        "no peer has a different history of {own}, so there is no fork; start the region normally"
+        "no peer has a different history of {own} or refuses its writes, so there is no fork; start the \
+         region normally"
     )]
     NotForked {
         /// The directory's replica.
@@ -104,11 +98,22 @@ pub enum ForkRecoveryError {
         /// The last sequence of that history that it has.
         seq: u64,
     },
+    /// A peer has applied a change that another refuses. It would apply the rewritten change too.
+    #[error(
+        "{peer} has applied change {dot}, which another member refuses; stop {peer}, pass it to --without, \
+         and recover it afterwards"
+    )]
+    RefusedAtPeer {
+        /// The peer that has the change.
+        peer: RegionId,
+        /// The change.
+        dot: Dot,
+    },
     /// The logs no longer reach back to the fork point.
     #[error(
         "the histories diverge between changes {from} and {to}, but the log of {peer} or of this region \
-         no longer reaches back that far; keep the data directory, which may hold writes that no other \
-         region has, and start the region on an empty one (see docs/reference/disks.md)"
+         no longer reaches back that far; list the directory's writes with `tombolo export-unshipped`, keep \
+         it, and start the region on an empty one (see docs/reference/disks.md)"
     )]
     LogTooShort {
         /// The peer with the other history.
@@ -121,7 +126,7 @@ pub enum ForkRecoveryError {
     /// A change exists only here, and is no longer in the log.
     #[error(
         "change {dot} is no longer in the local log, and no reachable peer has it; start the region that \
-         has it"
+         has it, or list the writes with `tombolo export-unshipped`"
     )]
     OnlyHere {
         /// The first such change of its stream.

@@ -6,9 +6,10 @@ use actix::Addr;
 use arc_swap::ArcSwap;
 use core::time::Duration;
 use tokio::sync::oneshot;
-use tombolo_causality::ReplicaId;
+use tombolo_causality::{RegionId, ReplicaId};
 use tombolo_protocol::{Frame, HandshakeRefusal, Hello, Purpose, RefusalCode, Welcome};
 use tombolo_replication::StreamPosition;
+use tombolo_replication::fork::start_ids;
 use tombolo_replication::intake::Input;
 use tombolo_storage::View;
 use tombolo_storage::journal::JournalReader;
@@ -112,11 +113,11 @@ impl ReplicationListener {
         match hello.purpose {
             Purpose::Identify => {
                 self.identify(&caller()?, &mut writer).await?;
-                Ok(self.serve_hashes(reader, writer).await)
+                Ok(self.serve_hashes(hello.region, reader, writer).await)
             }
             Purpose::History => {
                 self.send_welcome(&caller()?, &mut writer).await?;
-                Ok(self.serve_hashes(reader, writer).await)
+                Ok(self.serve_hashes(hello.region, reader, writer).await)
             }
             Purpose::Replicate => self.serve_replication(caller()?, reader, writer).await,
             Purpose::Forward => self.serve_forwarding(caller()?, reader, writer).await,
@@ -195,11 +196,21 @@ impl ReplicationListener {
         Ok(ConnectionError::Closed)
     }
 
-    /// Serves history requests against the current stream positions.
-    async fn serve_hashes(self, reader: FrameReader, writer: FrameWriter) -> ConnectionError {
-        let position = Arc::clone(self.views.load().position());
-        serve_history(&position.streams, self.journal, reader, writer, self.limits.silence_max)
-            .await
+    /// Serves the history requests of `peer` against the current stream positions.
+    async fn serve_hashes(
+        self,
+        peer: RegionId,
+        reader: FrameReader,
+        writer: FrameWriter,
+    ) -> ConnectionError {
+        let Self { views, journal, limits, .. } = self;
+        let position = Arc::clone(views.load().position());
+        let starts = || {
+            let mut ids = start_ids(views.load().catalog().starts());
+            ids.retain(|dot, _| dot.replica.region == peer);
+            ids
+        };
+        serve_history(&position.streams, starts, journal, reader, writer, limits.silence_max).await
     }
 
     async fn serve_replication(

@@ -54,20 +54,17 @@ impl Oracle {
         calls
     }
 
-    /// Pairs the items of `change` with those of its request. Returns `None` unless it has exactly those,
-    /// less any that the recovery of a fork has reported as left over.
+    /// Pairs the items of `change` with those of its request. Returns `None` unless it has exactly those.
     pub(super) fn attribute(
         &self,
         change: &Change,
         submission: &WriteRequestRecord,
     ) -> Option<WriteRequestRecord<SubmittedWrite>> {
         let Body::Items(items) = &change.body else { return None };
-        let kept = submission.writes.iter().enumerate();
-        let kept = kept.filter(|(at, _)| !self.is_left_over(&change.dot, *at)).map(|(_, it)| it);
-        if !items.iter().map(|it| &it.key).eq(kept.clone().map(|it| &it.key)) {
+        if !items.iter().map(|it| &it.key).eq(submission.writes.iter().map(|it| &it.key)) {
             return None;
         }
-        let writes = items.iter().zip(kept).map(|(delta, write)| {
+        let writes = items.iter().zip(&submission.writes).map(|(delta, write)| {
             let mut operation = write.operation.clone();
             if let Operation::Settle(settlement) = &mut operation {
                 settlement.dot = self.translate_dot(&change.dot, settlement.dot);

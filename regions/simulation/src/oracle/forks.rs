@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_region::Rewritten;
-use tombolo_replication::fork::{ForkedReplica, LeftOver};
-use tombolo_replication::{Body, Change, ItemDelta};
+use tombolo_replication::Change;
+use tombolo_replication::fork::ForkedReplica;
 
 use super::{Oracle, seen_by};
 use crate::invariant::{Invariant, Violation};
@@ -23,8 +23,6 @@ pub(super) struct Renamed {
     /// The vector that its author had seen.
     seen: VersionVector,
     incarnations: BTreeMap<ReplicaId, ForkedReplica>,
-    /// The places of the items that the recovery has reported as left over.
-    left_over: Vec<usize>,
     /// The region that must rewrite it.
     owed_by: Option<RegionIndex>,
 }
@@ -42,20 +40,6 @@ fn renamed(
         }
     }
     renamed
-}
-
-/// Returns the places of the items of `change` that `reported` names.
-fn left_over_places(change: &Change, reported: &[LeftOver]) -> Vec<usize> {
-    let Body::Items(items) = &change.body else { return Vec::new() };
-    let is_reported = |ItemDelta { table, key, .. }: &ItemDelta| {
-        reported.iter().any(|left| match left {
-            LeftOver::OfTable { dot, item } | LeftOver::Total { dot, item, .. } => {
-                *dot == change.dot && item.table == *table && item.key == *key
-            }
-            LeftOver::Table { .. } | LeftOver::Members { .. } => false,
-        })
-    };
-    (0..items.len()).filter(|at| is_reported(&items[*at])).collect()
 }
 
 impl Oracle {
@@ -82,7 +66,7 @@ impl Oracle {
         &mut self,
         region: RegionIndex,
         change: &Change,
-        Rewritten { incarnations, left_over, .. }: &Rewritten,
+        Rewritten { incarnations, .. }: &Rewritten,
     ) -> bool {
         let forked = incarnations.get(&change.dot.replica);
         let forked = forked.filter(|forked| change.dot.seq > forked.common);
@@ -90,9 +74,7 @@ impl Oracle {
             let seen = renamed(&seen_by(change), incarnations);
             let now = Dot::new(*successor, change.dot.seq - common);
             let incarnations = incarnations.clone();
-            let left_over = left_over_places(change, left_over);
-            self.renamed
-                .insert(now, Renamed { seen, incarnations, left_over, owed_by: Some(region) });
+            self.renamed.insert(now, Renamed { seen, incarnations, owed_by: Some(region) });
         }
         forked.is_some()
     }
@@ -142,11 +124,6 @@ impl Oracle {
     pub(super) fn decided_on(&self, change: &Change) -> VersionVector {
         let renamed = self.renamed.get(&change.dot);
         renamed.map_or_else(|| seen_by(change), |renamed| renamed.seen.clone())
-    }
-
-    /// Returns true if the rewritten change `dot` must lack the item at `place` of its request.
-    pub(super) fn is_left_over(&self, dot: &Dot, place: usize) -> bool {
-        self.renamed.get(dot).is_some_and(|renamed| renamed.left_over.contains(&place))
     }
 
     /// Translates a client's version into the dots of the history that contains `dot`.

@@ -5,6 +5,9 @@
 //!                                └─▶ copy restored ─▶ refused ─▶ rewritten ─▶ starts
 //! ```
 //!
+//! The first copy is taken while the region runs. One from before its last start would lack that start's record, and
+//! begin a new incarnation instead.
+//!
 //! If a region starts on such a copy while its peers are away, the world stops it before it writes.
 
 use tombolo_causality::RegionId;
@@ -130,7 +133,11 @@ impl World {
                 self.regions[region].disk_is_excused = true;
                 self.restart_later(region);
             }
-            Err(ForkRecoveryError::LogTooShort { .. } | ForkRecoveryError::OnlyHere { .. }) => {
+            Err(
+                ForkRecoveryError::LogTooShort { .. }
+                | ForkRecoveryError::OnlyHere { .. }
+                | ForkRecoveryError::RefusedAtPeer { .. },
+            ) => {
                 self.env.record_path(PathKind::ForkGivenUp);
                 self.erase_directory(region, true);
             }

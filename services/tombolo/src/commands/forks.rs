@@ -1,13 +1,16 @@
-//! `tombolo recover-fork` recovers a region whose peers know another history of it.
+//! `tombolo recover-fork` recovers a region whose writes the members refuse, and lists each of those writes.
 
 use serde_json::{Value, json};
-use tombolo_region::{LeftOver, recover_fork};
+use tombolo_causality::Dot;
+use tombolo_region::{ForkRecovery, recover_fork};
+use tombolo_replication::fork::{LeftOver, LeftOverCause};
+use tombolo_replication::{Catalog, ItemKey};
 use tombolo_settings::Settings;
 
 use super::CommandContext;
 use crate::cli::{OutputFormat, RecoverFork};
 use crate::failure::CliError;
-use crate::output::{Grid, plain};
+use crate::output::{Grid, plain, print_note};
 use crate::stored_spaces::copy_settings;
 
 pub(super) fn recover(
@@ -22,77 +25,116 @@ pub(super) fn recover(
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(CliError::Runtime)?;
-    let recovered = runtime.block_on(recover_fork(&settings, &arguments.without));
+    let recovery = runtime.block_on(recover_fork(&settings, &arguments.without));
     let directory = settings.region.data_dir;
-    let recovered =
-        recovered.map_err(|error| CliError::Recover { directory, source: Box::new(error) })?;
-    let old_directory = recovered.old_directory.display().to_string();
+    let recovery =
+        recovery.map_err(|error| CliError::Recover { directory, source: Box::new(error) })?;
     if cx.printer.format == OutputFormat::Json {
-        let left_over: Vec<_> = recovered.left_over.iter().map(as_json).collect();
-        let line = json!({
-            "replica": recovered.from.to_string(),
-            "common_sequence": recovered.common,
-            "heir": recovered.successor.to_string(),
-            "reauthored_changes": recovered.reauthored,
-            "carried_changes": recovered.carried,
-            "left_over": left_over,
-            "set_aside": old_directory,
-        });
-        return Ok(cx.printer.line(&line.to_string())?);
+        cx.printer.line(&as_json(&recovery).to_string())?;
+    } else {
+        print_table(cx, &recovery)?;
     }
+    cx.printer.flush()?;
+    if !recovery.rewritten.recovered.is_empty() {
+        print_note(
+            "a recovered write can bring back an item that the members have deleted; start the region, \
+             run `tombolo verify`, and check the recovered items",
+        );
+    }
+    if recovery.rewritten.left_over.is_empty() {
+        return Ok(());
+    }
+    let advice = format!(
+        "start the region; `tombolo export-unshipped --data-dir {}` shows the values of the writes that \
+         were not recovered (see docs/operating/forked-history.md)",
+        recovery.old_directory.display()
+    );
+    Err(CliError::Advised { failure: Box::new(CliError::LeftOut), advice })
+}
+
+fn print_table(cx: &mut CommandContext<'_>, recovery: &ForkRecovery) -> Result<(), CliError> {
+    let ForkRecovery { rewritten, catalog, old_directory } = recovery;
     let mut grid =
         Grid::new(["OLD REPLICA", "FORKED AFTER", "NEW REPLICA", "CHANGES", "OLD DIRECTORY"]);
     grid.row([
-        recovered.from.to_string(),
-        recovered.common.to_string(),
-        recovered.successor.to_string(),
-        recovered.reauthored.to_string(),
-        plain(&old_directory),
+        rewritten.from.to_string(),
+        rewritten.common.to_string(),
+        rewritten.successor.to_string(),
+        rewritten.reauthored.to_string(),
+        plain(&old_directory.display().to_string()),
     ]);
     cx.printer.grid(&mut grid)?;
-    for left_over in &recovered.left_over {
-        cx.printer.line(&format!("not recovered: {}", plain(&describe(left_over))))?;
+    for (dot, item) in &rewritten.recovered {
+        cx.printer.line(&format!("recovered: {}", describe(catalog, *dot, Some(item))))?;
+    }
+    for LeftOver { dot, item, cause } in &rewritten.left_over {
+        let write = describe(catalog, *dot, item.as_ref());
+        let (_, reason) = kind_and_reason(*cause);
+        cx.printer.line(&format!("not recovered: {write}, because {reason}"))?;
     }
     Ok(())
 }
 
-fn describe(left_over: &LeftOver) -> String {
-    match left_over {
-        LeftOver::Table { dot } => format!("change {dot} to a table definition"),
-        LeftOver::Members { dot } => format!("change {dot} to the member list"),
-        LeftOver::OfTable { dot, item } => {
-            format!(
-                "change {dot} to key {:?}, whose table the peers do not have",
-                item.key.as_str()
-            )
+fn describe(catalog: &Catalog, dot: Dot, item: Option<&ItemKey>) -> String {
+    let Some(item) = item else { return format!("change {dot}") };
+    let table = table_name(catalog, item);
+    plain(&format!("change {dot} to key {:?} of table {table}", item.key.as_str()))
+}
+
+/// Returns the name of an item's table, or its id if it was dropped.
+fn table_name(catalog: &Catalog, item: &ItemKey) -> String {
+    catalog.by_id(&item.table).map_or_else(|| item.table.to_string(), |it| it.name.to_string())
+}
+
+/// Returns the name of a cause in JSON, and its text for people.
+fn kind_and_reason(cause: LeftOverCause) -> (&'static str, &'static str) {
+    match cause {
+        LeftOverCause::Table => ("table", "it changes a table or a function"),
+        LeftOverCause::Members => ("members", "it changes the members or the spaces"),
+        LeftOverCause::OfTable => ("item_of_table", "the peers do not have that table"),
+        LeftOverCause::Total(_) => {
+            ("counter_total", "the log no longer has the counter's total before the fork")
         }
-        LeftOver::Total { dot, item, total } => format!(
-            "change {dot} to counter {:?} (totals +{} and -{}), because the log no longer has the \
-             totals before it",
-            item.key.as_str(),
-            total.up,
-            total.down
-        ),
+        LeftOverCause::Tentative => ("tentative", "a failover may have voided it"),
+        LeftOverCause::SameChange => ("same_change", "another write of that change is left out"),
+        LeftOverCause::EarlierWrite => {
+            ("earlier_write", "an earlier write to that item is left out")
+        }
+        LeftOverCause::OtherRegion => {
+            ("other_region", "only the region that wrote it can recover it")
+        }
+        LeftOverCause::Unfinished => ("unfinished", "an earlier recovery has not applied it"),
     }
 }
 
-fn as_json(left_over: &LeftOver) -> Value {
-    match left_over {
-        LeftOver::Table { dot } => json!({"kind": "table", "change": dot.to_string()}),
-        LeftOver::Members { dot } => json!({"kind": "members", "change": dot.to_string()}),
-        LeftOver::OfTable { dot, item } => json!({
-            "kind": "item_of_table",
-            "change": dot.to_string(),
-            "table": item.table.to_string(),
-            "key": item.key.as_str(),
-        }),
-        LeftOver::Total { dot, item, total } => json!({
-            "kind": "counter_total",
-            "change": dot.to_string(),
-            "table": item.table.to_string(),
-            "key": item.key.as_str(),
-            "up": total.up.to_string(),
-            "down": total.down.to_string(),
-        }),
-    }
+fn as_json(ForkRecovery { rewritten, catalog, old_directory }: &ForkRecovery) -> Value {
+    let write = |dot: Dot, item: Option<&ItemKey>| {
+        let mut write = json!({"change": dot.to_string()});
+        if let Some(item) = item {
+            write["table"] = item.table.to_string().into();
+            write["table_name"] = table_name(catalog, item).into();
+            write["key"] = item.key.as_str().into();
+        }
+        write
+    };
+    let left_over = rewritten.left_over.iter().map(|LeftOver { dot, item, cause }| {
+        let mut write = write(*dot, item.as_ref());
+        write["kind"] = kind_and_reason(*cause).0.into();
+        if let LeftOverCause::Total(total) = cause {
+            write["up"] = total.up.to_string().into();
+            write["down"] = total.down.to_string().into();
+        }
+        write
+    });
+    let recovered = rewritten.recovered.iter().map(|(dot, item)| write(*dot, Some(item)));
+    json!({
+        "replica": rewritten.from.to_string(),
+        "common_sequence": rewritten.common,
+        "heir": rewritten.successor.to_string(),
+        "reauthored_changes": rewritten.reauthored,
+        "carried_changes": rewritten.carried,
+        "recovered": recovered.collect::<Value>(),
+        "left_over": left_over.collect::<Value>(),
+        "set_aside": old_directory.display().to_string(),
+    })
 }

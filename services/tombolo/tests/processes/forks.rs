@@ -1,10 +1,14 @@
 //! A region does not start on a forked directory, and peers that connect later refuse it. Recovery loses no
 //! write.
 
+mod snapshots;
+
 use std::fs;
 
+use rustix::process::Signal;
 use serde_json::{Value, json};
 use tombolo_protocol::TokenFile;
+use tombolo_replication::StartRecord;
 use tombolo_replication::access::{Token, TokenId};
 
 use crate::identity::{refused, serve};
@@ -29,7 +33,7 @@ fn write(region: &LocalRegion, history: &str, by: i64) {
 }
 
 /// Forks `region` and leaves it stopped. Its directory holds `unshipped`, written while its links were
-/// paused. Its peers hold other changes under the same dots, written on an older copy.
+/// paused. Its peers hold other changes under the same dots, written on a snapshot of the running region.
 fn fork(region: &mut LocalRegion, peers: &[&LocalRegion], unshipped: &str) {
     let name = region.name.clone();
     let directory = region.data_dir.clone();
@@ -40,6 +44,10 @@ fn fork(region: &mut LocalRegion, peers: &[&LocalRegion], unshipped: &str) {
     };
     let [copy, later] = ["copy", "later"].map(|name| directory.with_extension(name));
     control_links("pause");
+    // A snapshot from before the last start would begin a new incarnation.
+    region.process().signal(Signal::STOP);
+    copy_directory(&directory, &copy);
+    region.process().signal(Signal::CONT);
     write(region, unshipped, 10);
     region.kill();
     control_links("resume");
@@ -54,16 +62,20 @@ fn fork(region: &mut LocalRegion, peers: &[&LocalRegion], unshipped: &str) {
     fs::rename(&later, &directory).unwrap();
 }
 
-/// Copies the directory of `region`, for [`fork`].
-fn copy(region: &mut LocalRegion) {
-    region.stop();
-    copy_directory(&region.data_dir, &region.data_dir.with_extension("copy"));
-    region.start();
+/// Waits until a start of any region writes its record.
+fn wait_for_start_records(cluster: &LocalCluster) {
+    for region in cluster.all() {
+        eventually("the protocol is recorded", || {
+            let protocol = region.call_admin("GET", "/v1/members").body["protocol"].as_u64();
+            protocol >= Some(StartRecord::PROTOCOL_MIN.into())
+        });
+    }
 }
 
 /// Tables in which every region has written.
 fn cluster_with_tables() -> LocalCluster {
     let cluster = LocalCluster::start();
+    wait_for_start_records(&cluster);
     for (table, data_type) in [("notes", "register"), ("hits", "counter"), ("tags", "set")] {
         cluster.at("a").define(table, data_type);
     }
@@ -80,7 +92,6 @@ fn cluster_with_tables() -> LocalCluster {
 fn forked() -> LocalCluster {
     let mut cluster = cluster_with_tables();
     let (b, others) = cluster.split_mut("b");
-    copy(b);
     fork(b, &others, "copy");
     cluster
 }
@@ -88,6 +99,18 @@ fn forked() -> LocalCluster {
 fn recover(region: &LocalRegion, more: &[&str]) -> CliRun {
     let settings = region.settings_file.to_str().unwrap();
     CliRun::standalone(&[&["recover-fork", "--config", settings, "-o", "json"], more].concat())
+}
+
+/// Returns the lines that `export-unshipped` prints for `stopped`, and its notes.
+fn export(stopped: &LocalRegion, living: &LocalRegion) -> (Vec<Value>, String) {
+    let directory = stopped.data_dir.to_str().unwrap();
+    let run = CliRun::at(living, &["export-unshipped", "--data-dir", directory]).expect(0);
+    (run.out.lines().map(|line| serde_json::from_str(line).unwrap()).collect(), run.errors)
+}
+
+/// Returns one field of each write.
+fn column(writes: &[Value], field: &str) -> Value {
+    writes.iter().map(|write| write[field].clone()).collect()
 }
 
 /// Asserts that all regions hold the writes of both histories exactly once.
@@ -122,7 +145,15 @@ fn a_region_does_not_start_while_a_peer_knows_another_history_of_it() {
         assert!(reason.contains("a different history"), "{reason}");
         assert!(reason.contains("tombolo recover-fork"), "{reason}");
     }
+    // The members have other changes under all of these numbers.
+    let keys = json!(["both", "copy", "both", "both", "both", "copy", "all"]);
+    let (lines, notes) = export(cluster.at("b"), cluster.at("a"));
+    assert_eq!(column(&lines, "key"), keys);
+    assert_eq!(lines[2]["value"], json!({"increment": 10}));
+    assert!(notes.contains("the others refuse these writes"), "{notes}");
+
     let recovered = recover(cluster.at("b"), &[]).expect(0).json();
+    assert_eq!(column(recovered["recovered"].as_array().unwrap(), "key"), keys);
     assert_eq!(
         (&recovered["common_sequence"], &recovered["reauthored_changes"]),
         (&json!(3), &json!(7))
@@ -243,7 +274,6 @@ fn a_region_that_was_added_later_recovers_like_any_other() {
     d.start();
     add(cluster.at("a"), &d).expect(201);
     d.wait_caught_up();
-    copy(&mut d);
     // Its settings name a only; it knows the others by the list of members.
     fork(&mut d, &cluster.all(), "copy");
     assert!(refused(&serve(&d.settings_file, &[])).contains("tombolo recover-fork"));

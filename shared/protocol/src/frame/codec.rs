@@ -20,6 +20,7 @@ use crate::envelope::{append, decode_exact, length, strip_version, take, to_usiz
 use crate::exceptions::{decode_dots, encode_dots};
 use crate::limits::HOLDERS_MAX;
 use crate::rules::{ascending, at_most};
+use crate::start::{decode_start_ids, encode_start_ids};
 use crate::vector::{append_horizon, decode_horizon, decode_vector, encode_vector};
 use crate::wire::{HelloV1, HolderV1, WelcomeV1};
 use crate::{DecodeError, EncodeError, Protocols};
@@ -105,6 +106,8 @@ mod kind {
     pub(super) const FOLLOW: u8 = 71;
     pub(super) const COUNTED: u8 = 72;
     pub(super) const TRANSFER_PROGRESS: u8 = 73;
+    pub(super) const REQUEST_STARTS: u8 = 80;
+    pub(super) const STARTS: u8 = 81;
 }
 
 /// Encodes a frame with its header.
@@ -206,6 +209,8 @@ pub fn encode_frame_for(frame: &Frame, protocol: u8) -> Result<Vec<u8>, EncodeEr
         Frame::History { seq, hash } => {
             append("history", begin(kind::HISTORY), &(seq, hash.map(|hash| hash.0)))
         }
+        Frame::RequestStarts => Ok(begin(kind::REQUEST_STARTS)),
+        Frame::Starts(ids) => encode_start_ids(begin(kind::STARTS), ids),
     }?;
     let (header, payload) = out.split_at_mut(FRAME_HEADER_BYTES);
     header[..4].copy_from_slice(&length("a frame", payload.len())?.to_le_bytes());
@@ -322,6 +327,8 @@ fn decode_content(kind: u8, body: &[u8]) -> Result<Frame, DecodeError> {
             let (seq, hash): (_, Option<[u8; 16]>) = decode_exact("history", body)?;
             Frame::History { seq, hash: hash.map(RunningHash) }
         }
+        kind::REQUEST_STARTS => decode_exact("request", body).map(|()| Frame::RequestStarts)?,
+        kind::STARTS => Frame::Starts(decode_start_ids(body)?),
         kind::MEMBER_REQUEST => {
             let (request, what) = decode_exact("member request", body)?;
             Frame::MemberRequest { request, what }

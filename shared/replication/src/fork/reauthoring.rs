@@ -1,18 +1,25 @@
 //! Reauthoring gives changes new dots and preserves their effects.
+//!
+//! A change is reauthored whole or not at all, because the journal does not tell a transaction from a batch.
 
 use core::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_datatypes::{Path, Renaming, Reset, Tally};
 
+use super::{LeftOver, LeftOverCause};
 use crate::{Body, Change, ItemDelta, ItemKey, TableId};
 
 /// A rewriter of forked changes. It must receive all of the region's retained changes, in order.
 #[derive(Clone, Debug)]
 pub struct Reauthorer {
     incarnations: BTreeMap<ReplicaId, ForkedReplica>,
+    /// The last sequence that stays, of each stream whose later changes were omitted.
+    omitted_after: BTreeMap<ReplicaId, u64>,
+    /// The items that have a write left over.
+    left_over_items: BTreeSet<ItemKey>,
     /// Each incarnation's counter totals at its common point, as far as the retained changes reveal them.
     totals: BTreeMap<(ReplicaId, ItemKey), Tally>,
     /// The same for Redis keys, as the later changes reveal them.
@@ -33,41 +40,10 @@ pub struct ForkedReplica {
 /// The result of reauthoring one change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReauthoredChange {
-    /// The change under its new dot. It has no effect if all of it is left over.
+    /// The change under its new dot. It has no effect if anything is left over.
     pub change: Change,
-    /// The parts that cannot be reauthored.
+    /// All of its writes, if one cannot be reauthored.
     pub left_over: Vec<LeftOver>,
-}
-
-/// A write after the fork that cannot be reauthored.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LeftOver {
-    /// A table was defined, dropped or altered: the other history may have done otherwise.
-    Table {
-        /// The original change.
-        dot: Dot,
-    },
-    /// A member was added or removed: the other history may have done otherwise.
-    Members {
-        /// The original change.
-        dot: Dot,
-    },
-    /// An item of a table that only this history has.
-    OfTable {
-        /// The original change.
-        dot: Dot,
-        /// The item.
-        item: ItemKey,
-    },
-    /// A counter whose total at the common point is no longer known.
-    Total {
-        /// The original change.
-        dot: Dot,
-        /// The item.
-        item: ItemKey,
-        /// The total that the change wrote.
-        total: Tally,
-    },
 }
 
 impl Reauthorer {
@@ -75,6 +51,8 @@ impl Reauthorer {
     pub fn new(incarnations: impl IntoIterator<Item = (ReplicaId, ForkedReplica)>) -> Self {
         Self {
             incarnations: incarnations.into_iter().collect(),
+            omitted_after: BTreeMap::new(),
+            left_over_items: BTreeSet::new(),
             totals: BTreeMap::new(),
             shares: RefCell::default(),
         }
@@ -88,40 +66,14 @@ impl Reauthorer {
             self.record_totals(change);
             return None;
         }
-        let mut left_over = Vec::new();
-        let body = match &change.body {
-            Body::Items(items) => {
-                let renamed = items.iter().filter_map(|item| {
-                    let renamed = self.item(dot, item);
-                    renamed.map_err(|left| left_over.push(*left)).ok()
-                });
-                let renamed: Vec<_> = renamed.collect();
-                if renamed.is_empty() { Body::Stub(Vec::new()) } else { Body::Items(renamed) }
-            }
-            Body::Define(_)
-            | Body::Redefine(_)
-            | Body::RedefineMany(_)
-            | Body::Drop(_)
-            | Body::Install(_)
-            | Body::DeleteFunction(_)
-            | Body::Alter { .. } => {
-                left_over.push(LeftOver::Table { dot });
-                Body::Stub(Vec::new())
-            }
-            Body::Members(_) | Body::Spaces(_) => {
-                left_over.push(LeftOver::Members { dot });
-                Body::Stub(Vec::new())
-            }
-            // The other regions have agreed on their horizon and protocol without this change.
-            // An announcement concerns states that stay behind in the old directory. The new stream has one start.
-            Body::Collect(..) | Body::Upgrade(_) | Body::Announce(_) | Body::Start { .. } => {
-                Body::Stub(Vec::new())
-            }
-            Body::Stub(tables) => Body::Stub(tables.clone()),
+        let (body, left_over) = match self.body(change) {
+            Ok(body) => (body, Vec::new()),
+            Err(causes) => (Body::Stub(Vec::new()), self.leave_over(change, causes)),
         };
         let mut deps = self.vector(&change.deps);
         deps.raise(dot.replica, common);
-        let mut idempotency = change.idempotency.clone();
+        // A retry must not get the answer of a write that has no effect.
+        let mut idempotency = change.idempotency.clone().filter(|_| left_over.is_empty());
         if let Some(record) = &mut idempotency {
             record.response.context = self.vector(&record.response.context);
         }
@@ -133,10 +85,52 @@ impl Reauthorer {
             body,
             idempotency,
             span: change.span,
-            // No cut names the new author, so the write merges.
             tentative: None,
         };
         Some(ReauthoredChange { change, left_over })
+    }
+
+    /// Gives up the next change without a new dot, and returns its writes. No reauthored change depends on it.
+    pub fn omit(&mut self, change: &Change, cause: LeftOverCause) -> Vec<LeftOver> {
+        self.omitted_after.entry(change.dot.replica).or_insert(change.dot.seq - 1);
+        self.leave_over(change, vec![cause; change.deltas().len()])
+    }
+
+    /// Returns the new effect of `change`, or else a cause for each of its items.
+    fn body(&self, change: &Change) -> Result<Body, Vec<LeftOverCause>> {
+        match &change.body {
+            Body::Items(items) if change.tentative.is_some() => {
+                Err(vec![LeftOverCause::Tentative; items.len()])
+            }
+            Body::Items(items) => {
+                let renamed: Vec<_> = items.iter().map(|it| self.item(change.dot, it)).collect();
+                if renamed.iter().all(Result::is_ok) {
+                    return Ok(Body::Items(renamed.into_iter().flatten().collect()));
+                }
+                let causes = renamed.into_iter().map(Result::err);
+                Err(causes.map(|cause| cause.unwrap_or(LeftOverCause::SameChange)).collect())
+            }
+            Body::Stub(tables) => Ok(Body::Stub(tables.clone())),
+            body if LeftOverCause::of_catalog(body).is_some() => Err(Vec::new()),
+            // The other regions have agreed on their horizon and protocol without this change.
+            // An announcement concerns states that stay behind in the old directory. The new stream has one start.
+            _ => Ok(Body::Stub(Vec::new())),
+        }
+    }
+
+    /// Lists the writes of `change`. Each of its items has a cause.
+    fn leave_over(&mut self, change: &Change, causes: Vec<LeftOverCause>) -> Vec<LeftOver> {
+        let dot = change.dot;
+        if let Some(cause) = LeftOverCause::of_catalog(&change.body) {
+            return vec![LeftOver { dot, item: None, cause }];
+        }
+        let mut left_over = Vec::new();
+        for (ItemDelta { table, key, .. }, cause) in change.deltas().iter().zip(causes) {
+            let item = ItemKey { table: *table, key: key.clone() };
+            self.left_over_items.insert(item.clone());
+            left_over.push(LeftOver { dot, item: Some(item), cause });
+        }
+        left_over
     }
 
     fn record_totals(&mut self, change: &Change) {
@@ -148,16 +142,20 @@ impl Reauthorer {
         }
     }
 
-    fn item(&self, dot: Dot, item: &ItemDelta) -> Result<ItemDelta, Box<LeftOver>> {
-        let ItemDelta { table: TableId(table), key, delta } = item;
-        let item_key = ItemKey { table: TableId(*table), key: key.clone() };
-        if self.forked_author(table).is_some() {
-            return Err(Box::new(LeftOver::OfTable { dot, item: item_key }));
+    fn item(&self, dot: Dot, write: &ItemDelta) -> Result<ItemDelta, LeftOverCause> {
+        let TableId(defined_by) = write.table;
+        let is_omitted =
+            self.omitted_after.get(&defined_by.replica).is_some_and(|end| defined_by.seq > *end);
+        if is_omitted || self.forked_author(&defined_by).is_some() {
+            return Err(LeftOverCause::OfTable);
         }
-        match delta.renamed(dot.replica, &ItemRenaming { reauthorer: self, item: &item_key }) {
-            Ok(delta) => Ok(ItemDelta { table: item_key.table, key: item_key.key, delta }),
-            Err(total) => Err(Box::new(LeftOver::Total { dot, item: item_key, total })),
+        let item = ItemKey { table: write.table, key: write.key.clone() };
+        let renaming = ItemRenaming { reauthorer: self, item: &item };
+        let delta = write.delta.renamed(dot.replica, &renaming).map_err(LeftOverCause::Total)?;
+        if self.left_over_items.contains(&item) {
+            return Err(LeftOverCause::EarlierWrite);
         }
+        Ok(ItemDelta { table: item.table, key: item.key, delta })
     }
 
     /// Returns the author of `dot` if the change follows its fork.
@@ -180,7 +178,9 @@ impl Reauthorer {
                 }
                 None => [(replica, seq), (replica, 0)],
             });
-        renamed.filter(|(_, seq)| *seq > 0).collect()
+        let mut renamed: VersionVector = renamed.filter(|(_, seq)| *seq > 0).collect();
+        renamed.truncate(&self.omitted_after);
+        renamed
     }
 }
 

@@ -14,6 +14,7 @@ use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue};
 use super::*;
 use crate::fixtures::replica_id;
 use crate::leader::{Applier, ItemCommand, Leader};
+use crate::tentative::Tentative;
 use crate::{
     Body, Catalog, Change, Consistency, ItemDelta, ItemKey, Key, RunningHash, Strategy, TableId,
     TableName, TableShape,
@@ -160,35 +161,67 @@ fn leftovers_are_reported_and_keep_their_sequence() {
         assert_eq!(reauthored.change.body, nothing());
         reauthored.left_over
     };
-    let dot = |seq| Dot::new(from(), seq);
-    assert_eq!(left(3, Body::Drop(table())), [LeftOver::Table { dot: dot(3) }]);
+    let listed = |seq, item, cause| [LeftOver { dot: Dot::new(from(), seq), item, cause }];
+    assert_eq!(left(3, Body::Drop(table())), listed(3, None, LeftOverCause::Table));
     // Its total at the common point may have been anything.
-    let unknown = left(4, written(vec![], adjusted(5)));
-    let total = Tally { up: 5, ..Tally::default() };
-    assert_eq!(unknown, [LeftOver::Total { dot: dot(4), item: item(), total }]);
-    let table = TableId(dot(3));
+    let unknown = LeftOverCause::Total(Tally { up: 5, ..Tally::default() });
+    assert_eq!(left(4, written(vec![], adjusted(5))), listed(4, Some(item()), unknown));
+    let table = TableId(Dot::new(from(), 3));
     let key = item().key;
     let delta = Delta::new(vec![], register(1));
     let of_table = left(5, Body::Items(vec![ItemDelta { table, key: key.clone(), delta }]));
-    assert_eq!(of_table, [LeftOver::OfTable { dot: dot(5), item: ItemKey { table, key } }]);
-    let members = left(6, Body::Members(Box::default()));
-    assert_eq!(members, [LeftOver::Members { dot: dot(6) }]);
+    assert_eq!(of_table, listed(5, Some(ItemKey { table, key }), LeftOverCause::OfTable));
+    assert_eq!(left(6, Body::Members(Box::default())), listed(6, None, LeftOverCause::Members));
 }
 
-/// The change may be a batch, whose other entries were acknowledged by themselves.
+/// Reauthors a change that must have no effect, and returns the causes.
+fn causes(rewriter: &mut Reauthorer, change: &Change) -> Vec<LeftOverCause> {
+    let reauthored = rewriter.reauthor(change).unwrap();
+    assert_eq!(reauthored.change.body, Body::Stub(Vec::new()));
+    reauthored.left_over.iter().map(|left| left.cause).collect()
+}
+
 #[test]
-fn the_other_items_of_a_change_with_a_leftover_are_kept() {
-    let entry = |key, body| {
-        let key = Key::new(key).unwrap();
-        let delta = Delta::new(vec![], body);
-        ItemDelta { table: table(), key, delta }
+fn a_change_is_left_over_whole_and_so_are_later_writes_to_its_items() {
+    let entry = |table, total| ItemDelta {
+        table,
+        key: item().key,
+        delta: Delta::new(vec![], adjusted(total)),
     };
-    let both = Body::Items(vec![entry("k", adjusted(5)), entry("other", register(1))]);
-    let reauthored = reauthorer(2, false).reauthor(&change(3, &[], both)).unwrap();
-    assert_eq!(reauthored.change.body, Body::Items(vec![entry("other", register(1))]));
-    let dot = Dot::new(from(), 3);
-    let total = Tally { up: 5, ..Tally::default() };
-    assert_eq!(reauthored.left_over, [LeftOver::Total { dot, item: item(), total }]);
+    let mut rewriter = reauthorer(2, true);
+    let unknown_table = TableId(Dot::new(from(), 3));
+    let both = change(4, &[], Body::Items(vec![entry(table(), 5), entry(unknown_table, 1)]));
+    assert_eq!(causes(&mut rewriter, &both), [LeftOverCause::SameChange, LeftOverCause::OfTable]);
+    // This total includes the 5 that are left over.
+    let later = change(5, &[], Body::Items(vec![entry(table(), 6)]));
+    assert_eq!(causes(&mut rewriter, &later), [LeftOverCause::EarlierWrite]);
+}
+
+#[test]
+fn a_tentative_change_is_only_listed() {
+    let mut write = change(3, &[], written(vec![], register(1)));
+    write.tentative = Some(Tentative::new(0));
+    assert_eq!(causes(&mut reauthorer(2, true), &write), [LeftOverCause::Tentative]);
+}
+
+#[test]
+fn no_reauthored_change_depends_on_an_omitted_one() {
+    let other = replica_id("c", 1);
+    let mut rewriter = reauthorer(2, true);
+    let refused =
+        Change { dot: Dot::new(other, 4), ..change(1, &[], written(vec![], register(1))) };
+    let cause = LeftOverCause::OtherRegion;
+    let listed = LeftOver { dot: refused.dot, item: Some(item()), cause };
+    assert_eq!(rewriter.omit(&refused, cause), [listed]);
+
+    let replacing = change(3, &[(other, 4)], written(vec![refused.dot], register(2)));
+    assert_eq!(causes(&mut rewriter, &replacing), [LeftOverCause::EarlierWrite]);
+    let key = Key::new("another").unwrap();
+    let write = ItemDelta { table: table(), key, delta: Delta::new(vec![], register(3)) };
+    let unrelated = change(4, &[(other, 4)], Body::Items(vec![write]));
+    let reauthored = rewriter.reauthor(&unrelated).unwrap().change;
+    assert_eq!(reauthored.body, unrelated.body);
+    assert_eq!(reauthored.deps, vector(&[(from(), 2), (other, 3)]));
 }
 
 #[test]

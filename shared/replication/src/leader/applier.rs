@@ -91,9 +91,7 @@ impl Applier {
         if dot.seq != self.applied.get(&dot.replica) + 1 || !self.applied.descends(&change.deps) {
             return Err(ApplyError::OutOfOrder { dot });
         }
-        // An agreed change touches no item, so it cannot bring a removed one back.
-        let is_agreed = dot.replica.is_agreed() && !matches!(change.body, Body::Items(_));
-        if !is_agreed && !change.has_seen_all(self.horizon()) {
+        if change.is_behind(self.horizon()) {
             return Err(ApplyError::BeforeHorizon { dot });
         }
         let mut applied = AppliedChange { is_new: true, ..AppliedChange::default() };

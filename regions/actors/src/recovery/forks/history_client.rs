@@ -5,6 +5,7 @@ use core::time::Duration;
 
 use tombolo_causality::{Dot, RegionId, ReplicaId};
 use tombolo_protocol::{Frame, Hello, Welcome};
+use tombolo_replication::fork::StartIds;
 use tombolo_replication::{RunningHash, StreamPosition};
 use tombolo_storage::{LogReader, StorageError, View};
 
@@ -99,6 +100,15 @@ impl HistoryClient {
             }
         }
         Ok(hashes)
+    }
+
+    /// Returns the starts of the requesting region, as the peer knows them. The peer must have start records.
+    pub(super) async fn starts(&mut self) -> Result<StartIds, ConnectionError> {
+        self.writer.write(&Frame::RequestStarts).await?;
+        match self.reader.read(HELLO_BYTES_MAX, Duration::MAX).await? {
+            Frame::Starts(ids) => Ok(ids),
+            _ => Err(ConnectionError::Unexpected { what: "expected a response" }),
+        }
     }
 
     /// Returns `log` and a dot at which the peer's history differs, if any. A hash that a log no longer has

@@ -9,7 +9,7 @@ use tombolo_causality::{RegionId, ReplicaId};
 use tombolo_settings::Settings;
 use tombolo_storage::disk::{Disk, RealDisk, SPACE_FOLDERS, sync_parent};
 
-use super::rewrite::{ForkedDisk, Rewritten};
+use super::rewrite::ForkedDisk;
 use super::{ForkRecovery, ForkRecoveryError};
 
 /// Recovers the region of `settings`, which must not be running. Skips the peers in `without`. Needs a tokio
@@ -45,10 +45,10 @@ pub async fn recover_fork(
         fs::remove_dir_all(&beside).ok();
     })?;
     let old_directory = exchange(data_dir, &beside, forked.own)?;
+    let catalog = forked.catalog();
     // The locks kept any region from starting on either directory until now.
     drop((new_disk, forked, disk));
-    let Rewritten { from, common, successor, reauthored, carried, left_over, .. } = rewritten;
-    Ok(ForkRecovery { from, common, successor, reauthored, carried, left_over, old_directory })
+    Ok(ForkRecovery { rewritten, catalog, old_directory })
 }
 
 /// Returns true for a mount point, which cannot be swapped.

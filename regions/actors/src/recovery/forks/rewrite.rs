@@ -1,17 +1,21 @@
 //! The rewrite copies the changes after a fork to a new disk, under new incarnations.
+//!
+//! Beside them, the new disk gets only the paused links and the access tokens. Any other file describes the old history.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, RegionId, ReplicaId};
 use tombolo_protocol::{TokenFile, seal};
-use tombolo_replication::Streams;
-use tombolo_replication::fork::{AttachmentEmbedder, ForkedReplica, LeftOver, Reauthorer};
+use tombolo_replication::fork::{
+    AttachmentEmbedder, ForkedReplica, LeftOver, LeftOverCause, Reauthorer,
+};
+use tombolo_replication::{Catalog, Change, ItemKey, Streams};
 use tombolo_settings::Settings;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{
-    Identity, OpenMode, PausedLinks, ReauthoredWriter, RetainedChange, StorageError, Store, View,
-    token_file,
+    Identity, OpenMode, PausedLinks, ReauthoredReader, ReauthoredWriter, RetainedChange,
+    StorageError, Store, View, token_file,
 };
 
 use super::ForkRecoveryError;
@@ -28,10 +32,10 @@ pub struct ForkedDisk {
     change_bytes_max: usize,
 }
 
-/// The content of the new disk; see [`ForkRecovery`](super::ForkRecovery).
+/// The content of the new disk, and the fate of each write that the members lack.
 #[derive(Clone, Debug)]
 pub struct Rewritten {
-    /// The replica whose history had forked.
+    /// The incarnation whose history has forked, or one of them if several have.
     pub from: ReplicaId,
     /// The last sequence that both histories share.
     pub common: u64,
@@ -39,12 +43,22 @@ pub struct Rewritten {
     pub successor: ReplicaId,
     /// The incarnations whose changes get new dots.
     pub incarnations: BTreeMap<ReplicaId, ForkedReplica>,
-    /// The number of rewritten changes.
+    /// The number of rewritten changes, including those of later incarnations, which depend on them.
     pub reauthored: u64,
-    /// The number of other regions' changes that no peer has.
+    /// The number of other regions' changes that are carried over because no peer has them.
     pub carried: u64,
-    /// The parts of changes that cannot be rewritten.
+    /// The items that all these changes write, each with its original change.
+    pub recovered: Vec<(Dot, ItemKey)>,
+    /// The writes that stay behind.
     pub left_over: Vec<LeftOver>,
+}
+
+impl Rewritten {
+    fn list_recovered(&mut self, dot: Dot, change: &Change) {
+        let items =
+            change.deltas().iter().map(|it| ItemKey { table: it.table, key: it.key.clone() });
+        self.recovered.extend(items.map(|item| (dot, item)));
+    }
 }
 
 impl ForkedDisk {
@@ -64,21 +78,87 @@ impl ForkedDisk {
         Ok(Self { disk: Arc::clone(disk), own, store, fork, change_bytes_max })
     }
 
+    pub(super) fn catalog(&self) -> Arc<Catalog> {
+        Arc::clone(self.store.overlay.views().load().catalog())
+    }
+
     /// Writes the region's new starting data to the empty disk `new`.
     pub fn rewrite(&self, new: &dyn Disk) -> Result<Rewritten, ForkRecoveryError> {
-        let Self { disk, own, store, fork, change_bytes_max } = self;
+        let Self { disk, own, store, fork, .. } = self;
+        let view = store.overlay.views().load_full();
         let successor = ReplicaId::new(own.region, new_incarnation()?);
-        let incarnations =
-            diverged_incarnations(store, &store.overlay.views().load(), fork, successor)?;
-        let prepared = prepare(new, &**disk, store, incarnations.clone(), fork, *change_bytes_max);
-        let (reauthored, carried, left_over) = prepared?;
-        let from = fork.from;
-        let common = fork.common.get(&fork.from).copied().unwrap_or_default();
-        Ok(Rewritten { from, common, successor, incarnations, reauthored, carried, left_over })
+        let mut result = Rewritten {
+            from: fork.from,
+            common: fork.common.get(&fork.from).copied().unwrap_or_default(),
+            successor,
+            incarnations: diverged_incarnations(store, &view, fork, successor)?,
+            reauthored: 0,
+            carried: 0,
+            recovered: Vec::new(),
+            left_over: Vec::new(),
+        };
+        self.save_changes(new, &view, &mut result)?;
+        PausedLinks::read(&**disk)?.write(new)?;
+        // Some revocations may exist only here, and others only in the other history.
+        token_file::write(new, &TokenFile { is_outdated: true, ..token_file::read(&**disk)? })?;
+        Ok(result)
+    }
+
+    /// Saves each change that the members lack to `new`, or lists it as left over.
+    fn save_changes(
+        &self,
+        new: &dyn Disk,
+        view: &View,
+        result: &mut Rewritten,
+    ) -> Result<(), StorageError> {
+        let fork = &self.fork;
+        let mut attachments = AttachmentEmbedder::new(self.change_bytes_max);
+        let mut writer = ReauthoredWriter::create(new)?;
+        let mut reauthorer = Reauthorer::new(result.incarnations.clone());
+        let mut successors = Streams::default();
+        self.store.reader.each_change(|RetainedChange { before, sealed }| {
+            let dot = sealed.change.dot;
+            if dot.replica.region == self.own.region {
+                let Some(mut rewritten) = reauthorer.reauthor(&sealed.change) else {
+                    return Ok(());
+                };
+                // Order the change after everything the peers have, since they may have collected tombstones.
+                // Its stamp and `ctx`, which decide conflicts, stay unchanged.
+                Arc::make_mut(&mut rewritten.change.deps).join(&fork.known);
+                attachments.embed(&mut rewritten.change, |item| view.get(item))?;
+                result.reauthored += 1;
+                result.list_recovered(dot, &rewritten.change);
+                result.left_over.extend(rewritten.left_over);
+                let successor = rewritten.change.dot.replica;
+                let bytes = seal(rewritten.change)?.bytes;
+                writer.add(successor, successors.get(&successor), Arc::clone(&bytes))?;
+                successors.advance(successor, &bytes);
+            } else if fork.common.get(&dot.replica).is_some_and(|end| dot.seq > *end) {
+                result
+                    .left_over
+                    .extend(reauthorer.omit(&sealed.change, LeftOverCause::OtherRegion));
+            } else if !fork.known.contains(&dot) {
+                result.carried += 1;
+                result.list_recovered(dot, &sealed.change);
+                writer.add(dot.replica, before, sealed.bytes)?;
+            }
+            Ok(())
+        })?;
+        writer.end(new)?;
+
+        let Some(mut earlier) = ReauthoredReader::open(&*self.disk)? else { return Ok(()) };
+        while let Some(batch) = earlier.read_batch()? {
+            for change in batch.changes.iter().map(|sealed| &sealed.change) {
+                if !view.vector().contains(&change.dot) && !fork.known.contains(&change.dot) {
+                    result.left_over.extend(reauthorer.omit(change, LeftOverCause::Unfinished));
+                }
+            }
+        }
+        Ok(())
     }
 }
 
-/// Returns the incarnations with changes that no peer has, each with a new author. The forked one gets the
+/// Returns the own incarnations with changes that no peer has, each with a new author. The forked one gets the
 /// given replica.
 fn diverged_incarnations(
     store: &Store,
@@ -95,7 +175,8 @@ fn diverged_incarnations(
         if has < at.seq && has < first.get(&replica).copied().unwrap_or(at.seq) {
             return Err(ForkRecoveryError::OnlyHere { dot: Dot::new(replica, has + 1) });
         }
-        if let Some(common) = common.filter(|common| *common < at.seq) {
+        let is_own = replica.region == successor.region;
+        if let Some(common) = common.filter(|common| is_own && *common < at.seq) {
             let is_forked = replica == fork.from;
             let successor = if is_forked {
                 successor
@@ -107,51 +188,6 @@ fn diverged_incarnations(
         }
     }
     Ok(incarnations)
-}
-
-/// Writes the new directory. Returns the counts of rewritten and carried changes, and the leftovers.
-fn prepare(
-    disk: &dyn Disk,
-    old: &dyn Disk,
-    store: &Store,
-    incarnations: BTreeMap<ReplicaId, ForkedReplica>,
-    fork: &Fork,
-    change_bytes_max: usize,
-) -> Result<(u64, u64, Vec<LeftOver>), ForkRecoveryError> {
-    let view = store.overlay.views().load_full();
-    let mut attachments = AttachmentEmbedder::new(change_bytes_max);
-    let mut writer = ReauthoredWriter::create(disk)?;
-    let mut reauthored = 0;
-    let mut carried = 0;
-    let mut left_over = Vec::new();
-    let mut reauthoring = Reauthorer::new(incarnations);
-    let mut successors = Streams::default();
-    store.reader.each_change(|RetainedChange { before, sealed }| {
-        let dot = sealed.change.dot;
-        if fork.common.contains_key(&dot.replica) {
-            if let Some(mut rewritten) = reauthoring.reauthor(&sealed.change) {
-                // Order the change after everything the peers have, since they may have collected tombstones.
-                // Its stamp and `ctx`, which decide conflicts, stay unchanged.
-                Arc::make_mut(&mut rewritten.change.deps).join(&fork.known);
-                attachments.embed(&mut rewritten.change, |item| view.get(item))?;
-                let successor = rewritten.change.dot.replica;
-                let sealed = seal(rewritten.change)?;
-                writer.add(successor, successors.get(&successor), Arc::clone(&sealed.bytes))?;
-                successors.advance(successor, &sealed.bytes);
-                reauthored += 1;
-                left_over.extend(rewritten.left_over);
-            }
-        } else if !fork.known.contains(&dot) {
-            writer.add(dot.replica, before, sealed.bytes)?;
-            carried += 1;
-        }
-        Ok(())
-    })?;
-    writer.end(disk)?;
-    PausedLinks::read(old)?.write(disk)?;
-    // Some revocations may exist only here, and others only in the other history.
-    token_file::write(disk, &TokenFile { is_outdated: true, ..token_file::read(old)? })?;
-    Ok((reauthored, carried, left_over))
 }
 
 /// Returns, for each stream, the sequence before its first retained change.

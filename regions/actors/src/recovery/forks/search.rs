@@ -1,15 +1,20 @@
 //! The search finds the fork point by comparing running hashes with the members.
+//!
+//! Where a log no longer has a hash, it compares the start records. A stream that the members refuse as behind their
+//! horizon counts as forked at their position.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
 
 use tokio::time::timeout;
 use tombolo_causality::{CollectFew as _, Dot, RegionId, ReplicaId, VersionVector};
-use tombolo_protocol::Purpose;
-use tombolo_replication::fork::{CommonPoint, SearchStep};
-use tombolo_replication::{Member, RunningHash, StreamPosition};
+use tombolo_protocol::{Purpose, Welcome};
+use tombolo_replication::fork::{
+    CommonPoint, MemberProgress, RefusalScan, SearchStep, fork_points, start_ids,
+};
+use tombolo_replication::{Catalog, Member, RunningHash, StartRecord, StreamPosition};
 use tombolo_settings::Settings;
-use tombolo_storage::{LogReader, Store, View};
+use tombolo_storage::{LogReader, RetainedChange, Store, View};
 use tombolo_tls::Tls;
 
 use super::ForkRecoveryError;
@@ -26,9 +31,9 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(30);
 /// The combined result from all members.
 #[derive(Debug)]
 pub(super) struct Fork {
-    /// An incarnation of this region whose history has forked.
+    /// An incarnation of this region whose history has forked or is refused. Without one, it is the last incarnation.
     pub(super) from: ReplicaId,
-    /// The last sequence shared with the members, for each incarnation of this region.
+    /// The last sequence that keeps its dot, for each incarnation of this region and each refused stream of another.
     pub(super) common: BTreeMap<ReplicaId, u64>,
     /// The join of the members' vectors.
     pub(super) known: VersionVector,
@@ -88,7 +93,7 @@ pub(super) async fn find(
         return Err(ForkRecoveryError::NoPeers { own });
     }
     let mut reports = BTreeMap::<_, IncarnationReports>::new();
-    let mut known = VersionVector::new();
+    let mut members = Vec::new();
     let wait = settings.replication.identity_check;
     let tls = Tls::load(settings).map_err(StartError::from)?;
     let call = async |member: &Member| {
@@ -107,8 +112,10 @@ pub(super) async fn find(
     let mut inconclusive = Vec::new();
     for member in &peers {
         let client = call(member).await?;
-        known.join(&client.welcome.vector);
-        let mut comparison = HistoryComparison { client, wait, log: store.reader.log() };
+        let Welcome { vector, horizon, .. } = client.welcome.clone();
+        members.push(MemberProgress { region: member.region, vector, horizon });
+        let log = store.reader.log();
+        let mut comparison = HistoryComparison { client, wait, log, catalog: view.catalog() };
         for (replica, local) in incarnations(view, own.region) {
             let compared =
                 comparison.compare(replica, local, reports.entry(replica).or_default()).await;
@@ -134,6 +141,17 @@ pub(super) async fn find(
             return Err(ForkRecoveryError::LogTooShort { peer: one.peer, from, to });
         }
     }
+    conclude(own, &reports, members, store, view)
+}
+
+/// Combines the members' reports with the changes that they refuse.
+fn conclude(
+    own: ReplicaId,
+    reports: &BTreeMap<ReplicaId, IncarnationReports>,
+    members: Vec<MemberProgress>,
+    store: &Store,
+    view: &View,
+) -> Result<Fork, ForkRecoveryError> {
     for IncarnationReports { longest_match, fork_point } in reports.values() {
         if let (Some((peer, seq)), Some(common)) = (*longest_match, *fork_point)
             && seq > common
@@ -141,24 +159,49 @@ pub(super) async fn find(
             return Err(ForkRecoveryError::Split { peer, seq });
         }
     }
-    let forked = reports.iter().find(|(_, reports)| reports.fork_point.is_some());
-    let from = forked.map(|(replica, _)| *replica).ok_or(ForkRecoveryError::NotForked { own })?;
-    let common = |reports: IncarnationReports| {
+    let mut known = VersionVector::new();
+    for member in &members {
+        known.join(&member.vector);
+    }
+    // The journal may have released the refused changes of a region that still lacks the horizon.
+    let is_behind = !known.descends(view.vector())
+        && members.iter().any(|member| !view.vector().descends(&member.horizon));
+
+    let shared = |reports: &IncarnationReports| {
         reports.fork_point.or(reports.longest_match.map(|(_, seq)| seq)).unwrap_or_default()
     };
-    let common =
-        reports.into_iter().map(|(replica, reports)| (replica, common(reports))).collect_few();
+    let shared = reports.iter().map(|(replica, reports)| (*replica, shared(reports))).collect_few();
+    let mut scan = RefusalScan::new(members, shared);
+    store.reader.each_change(|RetainedChange { sealed, .. }| {
+        scan.visit(&sealed.change);
+        Ok(())
+    })?;
+    if let Some((peer, dot)) = scan.split {
+        return Err(ForkRecoveryError::RefusedAtPeer { peer, dot });
+    }
+    let common = scan.ends;
+    let forked = reports.iter().find(|(_, reports)| reports.fork_point.is_some());
+    let from = match forked {
+        Some((replica, _)) => *replica,
+        None if scan.has_refusal || is_behind => {
+            let is_cut =
+                |it: &ReplicaId| common.get(it).is_some_and(|end| *end < view.vector().get(it));
+            reports.keys().copied().find(is_cut).unwrap_or(own)
+        }
+        None => return Err(ForkRecoveryError::NotForked { own }),
+    };
     Ok(Fork { from, common, known })
 }
 
-struct HistoryComparison {
+struct HistoryComparison<'a> {
     client: HistoryClient,
     /// The timeout for each answer.
     wait: Duration,
     log: LogReader,
+    catalog: &'a Catalog,
 }
 
-impl HistoryComparison {
+impl HistoryComparison<'_> {
     async fn compare(
         &mut self,
         replica: ReplicaId,
@@ -166,41 +209,66 @@ impl HistoryComparison {
         reports: &mut IncarnationReports,
     ) -> Result<(), ForkRecoveryError> {
         let both = self.client.shared_seq(replica, local);
-        if both == 0 || self.is_same(replica, local, both).await? {
-            if reports.longest_match.is_none_or(|(_, most)| most < both) {
-                reports.longest_match = Some((self.client.peer, both));
-            }
-            return Ok(());
+        let common = self.last_common(replica, local, both).await?;
+        if common < both {
+            reports.fork_point = Some(reports.fork_point.map_or(common, |least| least.min(common)));
+        } else if reports.longest_match.is_none_or(|(_, most)| most < both) {
+            reports.longest_match = Some((self.client.peer, both));
+        }
+        Ok(())
+    }
+
+    /// Returns the last sequence up to `both` at which the two histories are equal.
+    async fn last_common(
+        &mut self,
+        replica: ReplicaId,
+        local: StreamPosition,
+        both: u64,
+    ) -> Result<u64, ForkRecoveryError> {
+        if both == 0 {
+            return Ok(0);
+        }
+        let (Some(ours), Some(theirs)) = self.hashes(replica, local, both).await? else {
+            return self.last_common_start(Dot::new(replica, both), (0, both)).await;
+        };
+        if ours == theirs {
+            return Ok(both);
         }
         let mut search = CommonPoint::before(both);
-        let common = loop {
+        loop {
             match search.step() {
                 SearchStep::Probe(seq) => {
                     let (ours, theirs) = self.hashes(replica, local, seq).await?;
                     search.record(seq, ours, theirs);
                 }
-                SearchStep::Found(common) => break common,
-                SearchStep::Unavailable { from, to } => return Err(self.too_short(from, to)),
+                SearchStep::Found(common) => return Ok(common),
+                SearchStep::Unavailable { from, to } => {
+                    return self.last_common_start(Dot::new(replica, both), (from, to)).await;
+                }
             }
-        };
-        reports.fork_point = Some(reports.fork_point.map_or(common, |least| least.min(common)));
-        Ok(())
-    }
-
-    async fn is_same(
-        &mut self,
-        replica: ReplicaId,
-        local: StreamPosition,
-        seq: u64,
-    ) -> Result<bool, ForkRecoveryError> {
-        match self.hashes(replica, local, seq).await? {
-            (Some(ours), Some(theirs)) => Ok(ours == theirs),
-            _ => Err(self.too_short(0, seq)),
         }
     }
 
-    fn too_short(&self, from: u64, to: u64) -> ForkRecoveryError {
-        ForkRecoveryError::LogTooShort { peer: self.client.peer, from, to }
+    /// Works like [`Self::last_common`], by the start records. The hashes have shown that the result is in this range.
+    async fn last_common_start(
+        &mut self,
+        both: Dot,
+        (from, to): (u64, u64),
+    ) -> Result<u64, ForkRecoveryError> {
+        let peer = self.client.peer;
+        let too_short = ForkRecoveryError::LogTooShort { peer, from, to };
+        let welcome = &self.client.welcome;
+        let has_records = self.catalog.gate().allows(StartRecord::PROTOCOL_MIN)
+            && welcome.protocol >= StartRecord::PROTOCOL_MIN
+            && welcome.vector.contains(&both);
+        if !has_records {
+            return Err(too_short);
+        }
+        let theirs = answer_of(peer, self.wait, self.client.starts()).await?;
+        let shared = [(both.replica, both.seq)].into_iter().collect();
+        let points = fork_points(&start_ids(self.catalog.starts()), &theirs, &shared);
+        let common = points.get(&both.replica).copied().unwrap_or(both.seq);
+        if (from..=to).contains(&common) { Ok(common) } else { Err(too_short) }
     }
 
     /// Returns the local and the remote running hash at `seq`.
@@ -234,8 +302,15 @@ async fn hashes_of(
     up_to: &[Dot],
     wait: Duration,
 ) -> Result<Vec<Option<RunningHash>>, ForkRecoveryError> {
-    let peer = client.peer;
-    let answered = timeout(wait, client.hashes(up_to)).await;
+    answer_of(client.peer, wait, client.hashes(up_to)).await
+}
+
+async fn answer_of<T>(
+    peer: RegionId,
+    wait: Duration,
+    request: impl Future<Output = Result<T, ConnectionError>>,
+) -> Result<T, ForkRecoveryError> {
+    let answered = timeout(wait, request).await;
     let answered = answered.unwrap_or(Err(ConnectionError::Silent));
     answered.map_err(|error| ForkRecoveryError::Unanswered { peer, because: error.to_string() })
 }
@@ -246,7 +321,7 @@ mod tests {
 
     use tokio::io::{duplex, split};
     use tombolo_causality::Incarnation;
-    use tombolo_protocol::{Frame, Protocols, Welcome};
+    use tombolo_protocol::{Frame, Protocols};
 
     use super::*;
     use crate::peers::connection::{FrameReader, FrameWriter, HELLO_BYTES_MAX};

@@ -296,6 +296,9 @@ pub(crate) fn all() -> Vec<(&'static str, Frame)> {
     let hash = RunningHash([7; 16]);
     all.push(("frame-history", Frame::History { seq: 300, hash: Some(hash) }));
     all.push(("frame-history-untold", Frame::History { seq: u64::MAX, hash: None }));
+    all.push(("frame-ask-starts", Frame::RequestStarts));
+    let start = (Dot::new(eu(), 300), tombolo_causality::StartId::from_random(7));
+    all.push(("frame-starts", Frame::Starts([start].into())));
     all.extend(super::agreement::frames());
     all.extend(super::protocol_5::frames());
     all.extend(refusals());
