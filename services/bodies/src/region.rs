@@ -40,6 +40,10 @@ pub struct RegionBody {
     pub nodes: Vec<NodeBody>,
     /// The highest visible sequence of each replica.
     pub version_vector: BTreeMap<String, u64>,
+    /// The random ids of each region's latest starts, by the changes that record them. Two histories of a replica
+    /// differ in them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub start_ids: BTreeMap<String, u32>,
     /// The quarantined (set aside) changes.
     #[cfg_attr(feature = "openapi", schema(max_items = 1000))]
     pub exceptions: Vec<ExceptionBody>,

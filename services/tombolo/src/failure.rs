@@ -183,6 +183,10 @@ pub(crate) enum CliError {
     /// The data or the cluster does not allow an export of unshipped writes.
     #[error("{detail}")]
     ExportRefused { detail: String },
+    #[error(
+        "{lines} of the lines lack a value or an amount; their field \"incomplete\" gives the reason"
+    )]
+    IncompleteExport { lines: u64 },
     #[error("cannot export the unshipped writes of {place}: {source}")]
     Export { place: String, source: Box<UnshippedError> },
     #[error("cannot write to standard output: {0}")]
@@ -258,6 +262,7 @@ impl CliError {
             | Self::FolderExists { .. }
             | Self::RegionFolderExists { .. }
             | Self::ExportRefused { .. }
+            | Self::IncompleteExport { .. }
             | Self::Unhealthy { .. }
             | Self::WouldBeRefused
             | Self::FunctionFails { .. } => 4,

@@ -62,6 +62,11 @@ pub(crate) fn vector_object(vector: &VersionVector) -> BTreeMap<String, u64> {
     vector.iter().map(|(replica, seq)| (replica.to_string(), seq)).collect_few()
 }
 
+fn start_ids_object(view: &View) -> BTreeMap<String, u32> {
+    let records = view.catalog().starts().as_slice();
+    records.iter().map(|record| (record.dot.to_string(), record.id.0.get())).collect()
+}
+
 /// Answers `GET /v1/region`.
 pub(crate) fn get(
     cx: &ApiContext,
@@ -94,6 +99,7 @@ pub(crate) fn get(
         holds_lease: relayed.is_none() && region.health().holds_lease(),
         nodes,
         version_vector: vector_object(view.vector()),
+        start_ids: start_ids_object(&view),
         exceptions: exceptions(&view),
         deficits: deficits_body(&region.escrow().deficits(), grants),
         clock: rfc3339::text(region.data().hybrid_clock_ms()),

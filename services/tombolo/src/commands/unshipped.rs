@@ -1,4 +1,4 @@
-//! `tombolo export-unshipped` lists the writes that a removed region holds and its cluster lacks.
+//! `tombolo export-unshipped` lists the writes that a stopped region holds and its cluster lacks.
 
 mod cluster;
 mod survey;
@@ -13,8 +13,8 @@ use tombolo_region::{StartError, StoppedRegion};
 use tombolo_replication::space::{CopyState, SpaceName};
 use tombolo_server::unshipped::{ExportSummary, UnshippedError, export};
 use tombolo_settings::Settings;
-use tombolo_storage::StorageError;
 use tombolo_storage::disk::{CopyOnWriteDisk, DiskOpenError};
+use tombolo_storage::{RefusedWrites, StorageError};
 
 use self::cluster::ReportedCluster;
 use super::CommandContext;
@@ -34,7 +34,8 @@ pub(super) fn run(
         None => open(arguments.data_dir.as_deref(), settings.as_ref()),
     })?;
     let region = region.ok_or_else(|| CliError::NoRegionData { place: place.clone() })?;
-    let mut members = ReportedCluster::ask(&cx.client, cx.options.admin(), &region)?;
+    let refused = RefusedWrites::read(&*region.files).map_err(|error| failed(&place, error))?;
+    let mut members = ReportedCluster::ask(&cx.client, cx.options.admin(), &region, refused)?;
     members.warnings.extend(omitted_spaces(&region));
 
     let mut write = || export(&region, &mut members, cx.printer.out());
@@ -44,7 +45,10 @@ pub(super) fn run(
     let summary = exported.map_err(|error| failed(&place, error))?;
     cx.printer.flush()?;
     report(cx.printer.format, &region, &summary, &members.warnings);
-    Ok(())
+    match summary.incomplete {
+        0 => Ok(()),
+        lines => Err(CliError::IncompleteExport { lines }),
+    }
 }
 
 /// Returns a warning if the region has copies of other spaces. Their writes would be deleted with its data.

@@ -1,12 +1,16 @@
 //! Asks a living region which changes its cluster has, and for the totals of counters.
 
+use std::collections::BTreeMap;
+
 use serde::de::IgnoredAny;
 use tombolo_bodies::conflicts::HistoryBody;
-use tombolo_causality::VersionVector;
+use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_region::StoppedRegion;
+use tombolo_replication::fork::start_ids;
 use tombolo_server::unshipped::{CounterTotals, LivingCluster};
+use tombolo_storage::RefusedWrites;
 
-use super::survey::ShippingSurvey;
+use super::survey::{ShippingSurvey, StoppedHistory};
 use crate::client::{Address, CliClient, ProblemReply, RestCall, RestTarget};
 use crate::failure::CliError;
 
@@ -16,6 +20,7 @@ pub(super) struct ReportedCluster<'a> {
     client: &'a CliClient,
     admin: Address,
     vector: VersionVector,
+    fork_points: BTreeMap<ReplicaId, u64>,
     /// False if the called region lags, or has failed to answer.
     tells_totals: bool,
     /// The reasons why the export may list too much or too little.
@@ -28,15 +33,20 @@ impl<'a> ReportedCluster<'a> {
         client: &'a CliClient,
         admin: Address,
         stopped: &StoppedRegion,
+        refused: Option<RefusedWrites>,
     ) -> Result<Self, CliError> {
         let get = |path| client.send(RestCall::new("GET", &admin, RestTarget::at(path)));
         let called = get("/v1/region")?.read()?;
         let cluster = get("/v1/cluster")?.read()?;
-        let survey = ShippingSurvey::new(&stopped.identity, stopped.view.vector(), called, cluster)
-            .map_err(|error| CliError::BadResponse {
-                url: admin.to_string(),
-                detail: error.to_string(),
-            })?;
+        let history = StoppedHistory {
+            identity: &stopped.identity,
+            held: stopped.view.vector(),
+            starts: start_ids(stopped.view.catalog().starts()),
+            refused,
+        };
+        let survey = ShippingSurvey::new(history, called, cluster).map_err(|error| {
+            CliError::BadResponse { url: admin.to_string(), detail: error.to_string() }
+        })?;
         if let Some(detail) = survey.refusal() {
             return Err(CliError::ExportRefused { detail });
         }
@@ -46,6 +56,7 @@ impl<'a> ReportedCluster<'a> {
             tells_totals: !survey.called_lags(),
             warnings: survey.warnings(),
             vector: survey.vector,
+            fork_points: survey.fork_points,
         })
     }
 
@@ -81,6 +92,8 @@ impl LivingCluster for ReportedCluster<'_> {
             return None;
         }
         match self.read_totals(table, key) {
+            // The total of a forked replica includes the increments of the other history.
+            Ok(totals) if totals.keys().any(|it| self.fork_points.contains_key(it)) => None,
             Ok(totals) => Some(totals),
             Err(failure) => {
                 self.tells_totals = false;

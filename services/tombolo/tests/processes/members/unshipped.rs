@@ -13,7 +13,7 @@ use crate::state_transfer::{cluster_of_short_logs, write_many};
 use crate::strategies::isolate;
 use crate::support::{CliRun, Distance, LocalCluster, LocalRegion, eventually, home_at, item};
 
-/// The output of a successful export.
+/// The output of an export that has run to its end.
 struct ExportOutput {
     lines: Vec<Value>,
     summary: Value,
@@ -24,9 +24,11 @@ impl ExportOutput {
     fn of(stopped: &LocalRegion, living: &LocalRegion) -> Self {
         let settings = stopped.settings_file.to_str().unwrap();
         let run = CliRun::at(living, &["export-unshipped", "--config", settings, "-o", "json"]);
-        assert_eq!(run.code, 0, "{run:?}");
+        let first = run.errors.lines().next().unwrap_or_default();
+        let summary: Value = serde_json::from_str(first).unwrap_or_else(|_| panic!("{run:?}"));
+        assert_eq!(run.code, if summary["incomplete"] == 0 { 0 } else { 4 }, "{run:?}");
         let lines = run.out.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-        Self { lines, summary: serde_json::from_str(&run.errors).unwrap() }
+        Self { lines, summary }
     }
 
     /// Returns these members of each line of `table`.
