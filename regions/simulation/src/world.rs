@@ -105,6 +105,9 @@ pub(crate) struct World {
     duplicates: duplicates::DuplicateProcesses,
     /// The regions whose history may have forked, with the fork points.
     forks: BTreeMap<RegionIndex, ForkPoints>,
+    /// The regions whose other history still existed when their process began. A start ships changes before it
+    /// ends, so the streams no longer tell that afterwards.
+    forked_starts: BTreeSet<RegionIndex>,
     /// Work on the directories of regions that are about to stop.
     after_stop: BTreeMap<RegionIndex, AfterStop>,
     /// The regions that may still join, in reverse order.
@@ -243,6 +246,7 @@ impl World {
             backups: BTreeMap::new(),
             duplicates: duplicates::DuplicateProcesses::default(),
             forks: BTreeMap::new(),
+            forked_starts: BTreeSet::new(),
             after_stop: BTreeMap::new(),
             spare_regions: spare_regions
                 .iter()

@@ -117,6 +117,16 @@ pub(super) const ALL: &[Scenario] = &[
         ],
     },
     Scenario {
+        name: "recovered writes of an old copy",
+        regions: 2,
+        tune: |plan| plan.faults = vec![F::HistoryForked],
+        steps: &[
+            Quiet, Ready, Copy(1), Ask(1, 1, Put), Equal, Wait(4_000),
+            Inject(F::RegionCutOff, 1), PutBack(1), Open(1), Ask(0, 1, Put), Mend,
+            Until(&[P::BeforeTheCut, P::ForkRewritten, P::ForkRecovered]),
+        ],
+    },
+    Scenario {
         name: "a clone and a backup",
         regions: 2,
         tune: |_| {},

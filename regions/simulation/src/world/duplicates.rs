@@ -139,29 +139,41 @@ impl World {
         self.disturbed_us < duplicate.started_us && duplicate.hearers.iter().any(is_intact)
     }
 
+    /// Ends a duplicate that keeps the incarnation of `region`, before it ships the record of its start. No peer knew
+    /// of the original, which may write at any moment. The operator notices both.
+    pub(super) fn on_duplicate_confirmed(&mut self, region: RegionIndex) {
+        let mut running = self.duplicates.running.iter();
+        let Some((&number, _)) = running.find(|(_, it)| it.original.region == region) else {
+            return;
+        };
+        self.check_admission(number);
+        self.end_duplicate(number);
+    }
+
+    /// Checks that no peer could have refused an admitted duplicate.
+    fn check_admission(&mut self, number: u64) {
+        let Some(duplicate) = self.duplicates.running.get(&number) else { return };
+        let name = self.regions[duplicate.original.region].name;
+        let was_heard = self.was_heard(duplicate);
+        self.env.log(|| format!("a second process of {name} is admitted"));
+        self.env.record_path(PathKind::SecondLetIn);
+        if was_heard {
+            let detail = format!(
+                "a second process of {name} was admitted while a peer was connected to the first"
+            );
+            self.env.violations.push(Invariant::I5.violated(detail));
+        }
+    }
+
     /// Checks the result of a duplicate's start.
     pub(super) fn on_duplicate_started(&mut self, number: u64, result: Result<Region, StartError>) {
-        let was_heard = self.duplicates.running.get(&number).is_some_and(|it| self.was_heard(it));
         let Some(duplicate) = self.duplicates.running.get_mut(&number) else { return };
         let first = &self.regions[duplicate.original.region];
         let name = first.name;
         match result {
             Ok(region) => {
-                let replica = region.replica();
-                self.env.log(|| format!("a second process of {name} is admitted as {replica}"));
-                self.env.record_path(PathKind::SecondLetIn);
-                let is_same = first.open().is_some_and(|first| first.replica() == replica);
                 duplicate.region = Some(region);
-                if was_heard {
-                    let detail = format!(
-                        "a second process of {name} was admitted while a peer was connected to the first"
-                    );
-                    self.env.violations.push(Invariant::I5.violated(detail));
-                }
-                // No peer knew of the original, which may write at any moment. The operator notices both.
-                if is_same {
-                    self.end_duplicate(number);
-                }
+                self.check_admission(number);
             }
             Err(error) => {
                 self.env.log(|| format!("a second process of {name} does not start: {error}"));

@@ -56,9 +56,12 @@ impl World {
             ObservedEvent::Logged(site, line) if self.is_witness(site) => {
                 self.env.log(|| format!("the witness says: {line}"));
             }
-            // The log lines of a duplicate process trigger no checks.
+            // The log lines of a duplicate process trigger no checks of a region.
             ObservedEvent::PathTaken(machine, path) if machine >= self.regions.len() => {
                 self.env.record_path(path);
+                if path == PathKind::IncarnationConfirmed {
+                    self.on_duplicate_confirmed(site_of(machine));
+                }
             }
             ObservedEvent::Logged(machine, line) if site_of(machine) != machine => {
                 let name = self.regions[site_of(machine)].name;

@@ -154,6 +154,11 @@ impl World {
             self.record_data_loss(region);
             self.regions_with_lost_data.insert(region);
         }
+        if self.has_forked(region) {
+            self.forked_starts.insert(region);
+        } else {
+            self.forked_starts.remove(&region);
+        }
         if !self.healed
             && self.env.plan.allows(FaultKind::CrashInRecovery)
             && self.regions[region].generation > 0
@@ -217,7 +222,7 @@ impl World {
         let journal = opened.region.maintenance().journal().clone();
         let view = opened.region.data().view();
         starting.state = ProcessState::Open(machine, opened);
-        if self.has_forked(region) {
+        if self.forked_starts.remove(&region) && self.has_forked(region) {
             // Too few peers were reachable to detect the fork. The operator notices it before any write.
             return self.recover_fork(region);
         }
@@ -289,7 +294,7 @@ impl World {
     }
 
     /// Restarts a region on an empty directory, because peers refuse its changes: they were written without
-    /// seeing tombstones that all others have collected.
+    /// seeing tombstones that all others have collected. A scenario with forks recovers the changes instead.
     pub(super) fn reset_outdated_region(&mut self, sender: RegionId) {
         let Some(region) = self.env.index_of(sender) else { return };
         // The horizon waits for every member. Only lost data, another process or other members get around it.
@@ -306,6 +311,9 @@ impl World {
         let has_others = self.members().any(|other| other.index != region);
         let may_begin = self.has_serving_peer(region) || self.healed && has_others;
         if self.regions[region].open().is_some() && may_begin {
+            if self.env.plan.scenario.is_some() && self.env.plan.allows(FaultKind::HistoryForked) {
+                return self.recover_fork(region);
+            }
             // The abandoned directory may hold changes that no other region has.
             self.env.oracle.has_partial_streams |= !self.has_serving_peer(region);
             self.erase_directory(region, true);
