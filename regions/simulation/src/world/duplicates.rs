@@ -9,7 +9,6 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use tombolo_causality::ReplicaId;
 use tombolo_region::host::enter;
 use tombolo_region::{Region, StartError};
 
@@ -33,8 +32,6 @@ const SLACK_US: u64 = 200_000;
 
 pub(super) struct Duplicate {
     original: ProcessId,
-    /// The replica that the original ran as when it was copied.
-    replica: Option<ReplicaId>,
     machine: Rc<Machine>,
     disk: SimulatedDisk,
     region: Option<Region>,
@@ -63,7 +60,6 @@ impl World {
         let disk = first.disk.image();
         let hardware = Rc::new(Hardware::new(&self.env.plan));
         let original = first.process();
-        let replica = first.open().map(Region::replica);
         let name = first.name;
         self.duplicates.started += 1;
         let number = self.duplicates.started;
@@ -80,7 +76,7 @@ impl World {
         });
         self.duplicates.running.insert(
             number,
-            Duplicate { original, replica, machine, disk, region: None, started_us, hearers },
+            Duplicate { original, machine, disk, region: None, started_us, hearers },
         );
         let lifetime_us = 3_000_000 + self.env.random.below(15_000_000);
         self.env
@@ -143,29 +139,41 @@ impl World {
         self.disturbed_us < duplicate.started_us && duplicate.hearers.iter().any(is_intact)
     }
 
+    /// Ends a duplicate that keeps the incarnation of `region`, before it ships the record of its start. No peer knew
+    /// of the original, which may write at any moment. The operator notices both.
+    pub(super) fn on_duplicate_confirmed(&mut self, region: RegionIndex) {
+        let mut running = self.duplicates.running.iter();
+        let Some((&number, _)) = running.find(|(_, it)| it.original.region == region) else {
+            return;
+        };
+        self.check_admission(number);
+        self.end_duplicate(number);
+    }
+
+    /// Checks that no peer could have refused an admitted duplicate.
+    fn check_admission(&mut self, number: u64) {
+        let Some(duplicate) = self.duplicates.running.get(&number) else { return };
+        let name = self.regions[duplicate.original.region].name;
+        let was_heard = self.was_heard(duplicate);
+        self.env.log(|| format!("a second process of {name} is admitted"));
+        self.env.record_path(PathKind::SecondLetIn);
+        if was_heard {
+            let detail = format!(
+                "a second process of {name} was admitted while a peer was connected to the first"
+            );
+            self.env.violations.push(Invariant::I5.violated(detail));
+        }
+    }
+
     /// Checks the result of a duplicate's start.
     pub(super) fn on_duplicate_started(&mut self, number: u64, result: Result<Region, StartError>) {
-        let was_heard = self.duplicates.running.get(&number).is_some_and(|it| self.was_heard(it));
         let Some(duplicate) = self.duplicates.running.get_mut(&number) else { return };
         let first = &self.regions[duplicate.original.region];
         let name = first.name;
         match result {
             Ok(region) => {
-                let replica = region.replica();
-                self.env.log(|| format!("a second process of {name} is admitted as {replica}"));
-                self.env.record_path(PathKind::SecondLetIn);
-                let is_same = duplicate.replica == Some(replica);
                 duplicate.region = Some(region);
-                if was_heard {
-                    let detail = format!(
-                        "a second process of {name} was admitted while a peer was connected to the first"
-                    );
-                    self.env.violations.push(Invariant::I5.violated(detail));
-                }
-                // It would give its start record a dot that the original may use too. The operator notices both.
-                if is_same {
-                    self.end_duplicate(number);
-                }
+                self.check_admission(number);
             }
             Err(error) => {
                 self.env.log(|| format!("a second process of {name} does not start: {error}"));
