@@ -270,7 +270,7 @@ fn a_sequence_keeps_its_text_and_holds_only_for_its_table_and_prefix() {
 
 #[test]
 fn a_sequence_keeps_its_start_ids() {
-    const GOLDEN: &str = "TODO";
+    const GOLDEN: &str = "0-AgEBYQEAAAMDAAEAAAEBAQFjAQAAB9ganK2J5A";
     let mut client = ModelClient::default();
     client.read(&ModelRegion::of("cab"), 1);
     let start = Some(StartId::from_random(7));
