@@ -16,7 +16,10 @@ fn key() -> SessionKey {
 
 fn session(reply: &Reply) -> Session {
     let token = reply.header("tombolo-session").unwrap();
-    decode_session(&key(), token.as_bytes()).unwrap()
+    let session = decode_session(&key(), token.as_bytes()).unwrap();
+    // No region of these tests restarts, so no change has a start id.
+    assert!(!session.tags().has_id());
+    Session::from_parts(session.written().clone(), session.read().clone())
 }
 
 /// Returns the first write of an unknown incarnation of `region`.

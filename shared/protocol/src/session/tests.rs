@@ -81,8 +81,8 @@ fn authentic_tokens_are_still_validated() {
         let tag = key().tag(plain);
         decode_session(&key(), URL_SAFE_NO_PAD.encode([plain, &tag].concat()).as_bytes())
     };
-    let version = DecodeError::UnknownVersion { what: WHAT, version: 2 };
-    assert_eq!(sealed(&[2, 0]), Err(version.into()));
+    let version = DecodeError::UnknownVersion { what: WHAT, version: 3 };
+    assert_eq!(sealed(&[3, 0]), Err(version.into()));
     assert_eq!(sealed(&[1, 0]), Ok(Session::new()));
     assert_eq!(sealed(&[]), Err(DecodeError::EndsEarly.into()));
     assert_eq!(sealed(&[1, 0, 0]), Err(DecodeError::Trailing { what: WHAT, bytes: 1 }.into()));

@@ -81,8 +81,8 @@ fn an_unknown_version_or_kind_is_reported() {
     assert_eq!(change_dot(&[2]), Err(unknown("change")));
     assert_eq!(decode_row(&[2]), Err(unknown("row")));
     assert_eq!(decode_position(&[2]), Err(unknown("region position")));
-    let later = DecodeError::UnknownVersion { what: "catalog", version: 9 };
-    assert_eq!(decode_catalog(&[9]), Err(later));
+    let later = DecodeError::UnknownVersion { what: "catalog", version: 10 };
+    assert_eq!(decode_catalog(&[10]), Err(later));
     assert_eq!(JournalFrame::decode(&[2]).unwrap_err(), unknown("journal frame"));
 
     let unknown = |what, kind| DecodeError::UnknownKind { what, kind };
