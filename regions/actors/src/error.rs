@@ -1,6 +1,7 @@
 //! A region reports its failures with these errors.
 
 mod failure;
+mod impairment;
 mod request;
 
 use std::io;
@@ -16,9 +17,9 @@ use tombolo_tls::TlsError;
 
 pub use tombolo_replication::request::Shortfall;
 
+pub use self::impairment::Impairment;
 pub(crate) use self::request::LINK_PAUSED;
 pub use self::request::{ForwardReply, IndexError, Obstacle, RequestError};
-use crate::status::health::Impairment;
 
 /// The reason why a region did not start.
 #[derive(Debug, thiserror::Error)]

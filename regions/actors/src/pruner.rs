@@ -18,11 +18,11 @@ use tombolo_replication::{ItemKey, TableDefinition, TableId};
 use tombolo_storage::{StorageError, View, with_causes};
 
 use crate::boot::actors::Actors;
+use crate::error::Impairment;
 use crate::error::SubmitError;
 use crate::host::reads::read_view;
 use crate::host::watch;
 use crate::leader::Prune;
-use crate::status::health::Impairment;
 
 /// The contested items of one page, which is one change.
 const PAGE_ITEMS: usize = 1_000;

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use tombolo_causality::{CollectFew as _, RegionId, ReplicaId};
 use tombolo_datatypes::Stock;
 
+use crate::incarnation::OwnWrites;
 use crate::{Membership, majority};
 
 /// The weight of a recent decrement, beside that of a unit of an even share.
@@ -34,15 +35,6 @@ pub enum Reporters {
     All,
     /// A majority, the heir included. They show only that the heir's directory is no old copy.
     Majority,
-}
-
-/// A region's knowledge of whether its directory has all writes of its earlier incarnations.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OwnWrites {
-    /// Nothing shows a loss. A region ships only durable changes, so no peer has a sale that it lacks.
-    Kept,
-    /// The directory was empty or restored, or a peer has had more.
-    Lost,
 }
 
 impl Reporters {

@@ -11,11 +11,11 @@ use tombolo_replication::circuit_breaker::{BreakerFault, Cause, CircuitBreaker};
 use tombolo_replication::shipper::Limits;
 use tombolo_storage::journal::JournalReader;
 
+use crate::error::Impairment;
 use crate::host::clock::{monotonic_ms, random};
 use crate::peers::connection::ConnectionError;
 use crate::peers::links::{PauseChanged, PeerConnected, Reconnect};
 use crate::replication::outbound::OutboundConnection;
-use crate::status::health::Impairment;
 use crate::status::membership_status::MembershipStatus;
 
 #[derive(Debug)]

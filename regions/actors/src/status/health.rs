@@ -9,70 +9,10 @@ use std::sync::Arc;
 use tombolo_storage::database::DatabaseError;
 use tombolo_storage::{DiskSpace, Exhausted, Lease};
 
+use crate::error::Impairment;
 use crate::host::clock::{monotonic_ms, ms};
 use crate::status::outage_limit::OutageLimit;
 use crate::status::refusals::Refusals;
-
-/// The reason why a region that runs and is heard cannot be a home.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Impairment {
-    /// Its disk has no space.
-    #[error("its disk is full")]
-    DiskFull,
-    /// It cannot open files.
-    #[error("it has run out of file descriptors")]
-    OutOfDescriptors,
-    /// A commit has waited for longer than `replication.silence_ms_max`, or its lease has lapsed.
-    #[error("its disk does not respond")]
-    DiskStalled,
-    /// It hands its duties over, and then stops.
-    #[error("it is stopping")]
-    Stopping,
-    /// A member refuses its writes, as forked or as behind the collection horizon.
-    #[error("a member refuses its writes, and it needs `tombolo recover-fork`")]
-    WritesRefused,
-    /// Another incarnation would lengthen the version vectors, and a member is still unreachable.
-    #[error(
-        "it has restarted too often during an outage, and needs the absent member back or removed"
-    )]
-    TooManyIncarnations,
-}
-
-impl Impairment {
-    /// Its name between regions and in the API.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::DiskFull => "disk_full",
-            Self::OutOfDescriptors => "out_of_descriptors",
-            Self::DiskStalled => "disk_stalled",
-            Self::Stopping => "stopping",
-            Self::WritesRefused => "writes_refused",
-            Self::TooManyIncarnations => "too_many_incarnations",
-        }
-    }
-
-    pub(crate) fn from_name(name: &str) -> Option<Self> {
-        let all = [
-            Self::DiskFull,
-            Self::OutOfDescriptors,
-            Self::DiskStalled,
-            Self::Stopping,
-            Self::WritesRefused,
-            Self::TooManyIncarnations,
-        ];
-        all.into_iter().find(|impairment| impairment.name() == name)
-    }
-
-    /// Returns true if the region applies no changes, and so confirms none.
-    pub fn blocks_commits(self) -> bool {
-        matches!(self, Self::DiskFull | Self::OutOfDescriptors | Self::DiskStalled)
-    }
-
-    /// Returns true if the region makes no changes of its own.
-    pub(crate) fn blocks_writes(self) -> bool {
-        self != Self::Stopping
-    }
-}
 
 /// The mark of a journal that commits nothing at present.
 const IDLE: u64 = u64::MAX;

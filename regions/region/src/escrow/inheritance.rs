@@ -14,7 +14,8 @@ use tokio::time::Instant;
 use tombolo_actors::RequestError;
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{CounterId, Transfer};
-use tombolo_replication::escrow::{Holders, OwnWrites, Reporters};
+use tombolo_replication::escrow::{Holders, Reporters};
+use tombolo_replication::incarnation::OwnWrites;
 use tombolo_replication::{ItemKey, majority};
 
 use super::Escrow;

@@ -3,6 +3,7 @@
 mod bounded;
 mod documents;
 pub(crate) mod frames;
+mod records;
 mod redis;
 mod revisions;
 mod texts;

@@ -15,8 +15,9 @@ use tombolo_replication::{Catalog, RunningHash, SealedChange};
 use tombolo_storage::View;
 
 use super::AgreementHandle;
+use crate::error::Impairment;
 use crate::leader::intake::{IntakeActor, deliver_to_intake};
-use crate::status::health::{Impairment, RegionHealth};
+use crate::status::health::RegionHealth;
 use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::transfer_status::TransferStatus;

@@ -14,7 +14,7 @@ use tombolo_replication::{Cut, Membership, Opening, Reconfiguration, Reign, Reig
 
 use super::{Homes, ROUND, WatchedTable};
 use crate::cluster::replicas::{ProbeResult, RETRY};
-use crate::status::health::Impairment;
+use crate::error::Impairment;
 
 /// The regions whose changes this region has inherited.
 struct TakeoverAnswers {

@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 
 use tokio::time::sleep;
 use tombolo_causality::{ReplicaId, VersionVector};
-use tombolo_replication::escrow::OwnWrites;
+use tombolo_replication::incarnation::OwnWrites;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{Amnesia, with_causes};
 

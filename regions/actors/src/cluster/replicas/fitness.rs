@@ -12,7 +12,7 @@ use tombolo_causality::RegionId;
 use tombolo_protocol::{Probe, ProbeReply};
 
 use super::Replicas;
-use crate::status::health::Impairment;
+use crate::error::Impairment;
 
 const IMPAIRED: &str = "impaired";
 

@@ -9,8 +9,8 @@ use tombolo_replication::clock_skew::ClockSkew;
 
 use super::Link;
 use super::status::StateChange;
+use crate::error::Impairment;
 use crate::host::clock::{monotonic_ms, wall_ms};
-use crate::status::health::Impairment;
 
 /// The capacity of one peer's queue of control frames.
 const OUTBOX_FRAMES_MAX: usize = 256;

@@ -7,8 +7,8 @@ use tombolo_replication::circuit_breaker::BreakerState;
 use tombolo_replication::clock_skew::WrongClock;
 
 use super::{BreakerStatus, Link};
+use crate::error::Impairment;
 use crate::host::clock::{monotonic_ms, wall_ms};
-use crate::status::health::Impairment;
 
 /// The health of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

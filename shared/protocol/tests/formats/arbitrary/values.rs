@@ -291,8 +291,7 @@ fn body(dot: Dot) -> impl Strategy<Value = Body> {
         1 => vec(table(), 0..4).prop_map(Body::Stub),
         1 => members().prop_map(|members| Body::Members(Box::new(members))),
         1 => (horizon(), expiry_times()).prop_map(|(horizon, times)| Body::Collect(horizon, times)),
-        1 => (4..=u8::MAX).prop_map(Body::Upgrade),
-        1 => any::<(u64, u64)>().prop_map(|(id, number)| Body::Start { id: tombolo_causality::StartId::from_random(id), number }),
+        1 => prop_oneof![(4..=u8::MAX).prop_map(Body::Upgrade), super::records::body()],
     ]
 }
 
