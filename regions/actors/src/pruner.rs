@@ -18,8 +18,7 @@ use tombolo_replication::{ItemKey, TableDefinition, TableId};
 use tombolo_storage::{StorageError, View, with_causes};
 
 use crate::boot::actors::Actors;
-use crate::error::Impairment;
-use crate::error::SubmitError;
+use crate::error::{Impairment, SubmitError};
 use crate::host::reads::read_view;
 use crate::host::watch;
 use crate::leader::Prune;

@@ -92,6 +92,8 @@ pub struct ClientContext {
     pub served_by: Option<RegionId>,
     /// The times of a write's steps, if this region made it.
     pub times: Option<WriteTimes>,
+    /// The last sequence that exists of each stream whose lost changes the request has waited for.
+    lost_seqs: BTreeMap<ReplicaId, u64>,
     /// The start records that go with a forwarded response.
     peer_starts: StartRecords,
     /// The time of the last call's view, if a home has answered it.
@@ -111,6 +113,7 @@ impl ClientContext {
             weak_quorum: None,
             served_by: None,
             times: None,
+            lost_seqs: BTreeMap::new(),
             peer_starts: StartRecords::default(),
             view_expiry_ms: None,
             memory: ClientMemory::default(),
@@ -308,7 +311,6 @@ impl<'a> Client<'a> {
             typed,
             http,
             protocol_min: None,
-            lost_seqs: BTreeMap::new(),
         })
     }
 

@@ -8,8 +8,7 @@ use tombolo_storage::{Exhausted, Lease};
 
 use crate::boot::actors::Actors;
 use crate::boot::start_record;
-use crate::error::Impairment;
-use crate::error::{RouteError, SubmitError};
+use crate::error::{Impairment, RouteError, SubmitError};
 
 /// A follower takes requests for this long after it began its last successful poll.
 pub(crate) const POLL_AGE_MAX: Duration = Duration::from_millis(500);

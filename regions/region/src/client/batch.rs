@@ -185,6 +185,8 @@ impl Client<'_> {
     ) -> Vec<Result<PartOutcome, RequestError>> {
         // The copies must share one account.
         self.account();
+        // A part that writes here must know of a loss first. The join would otherwise drop its write too.
+        self.context.drop_lost_tags(self.region);
         let mut contexts = vec![self.context.clone(); parts.len()];
         let written = zip(parts, &mut contexts).map(|(part, context)| {
             let client = Client { region: self.region, context, http: self.http.clone() };

@@ -3,11 +3,10 @@
 //! A call holds them for one method of the client, such as `get`. Futures that wait for other regions are boxed, so
 //! that a local call does not carry their state.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tombolo_actors::{RequestError, RouteError, SubmitError, WaitPermit, WriteAnswer};
-use tombolo_causality::{RegionId, ReplicaId};
+use tombolo_causality::RegionId;
 use tombolo_protocol::ItemRequest;
 use tombolo_replication::leader::WriteRefusal;
 use tombolo_replication::request::Guarantees;
@@ -26,8 +25,6 @@ pub(super) struct ClientCall<'a> {
     pub(super) http: Option<&'a dyn HttpForm>,
     /// The protocol that all members must read before the call is forwarded, if the typed form's is too old.
     pub(super) protocol_min: Option<u8>,
-    /// The last sequence that exists of each stream whose lost changes the call has waited for.
-    pub(super) lost_seqs: BTreeMap<ReplicaId, u64>,
 }
 
 /// A local result, or the reply of another region.

@@ -76,7 +76,6 @@ impl ClientCall<'_> {
                 typed: None,
                 http: None,
                 protocol_min: None,
-                lost_seqs: std::collections::BTreeMap::new(),
             };
             (call.respond(items, Returns::Value), context.session)
         });

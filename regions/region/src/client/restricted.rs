@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use tombolo_actors::{
     ConsumerPermit, ForwardHandler, Impairment, PubSub, RequestError, SubmitError, TableError,
 };
-use tombolo_causality::{Dot, RegionId, ReplicaId, TaggedVector, VersionVector};
+use tombolo_causality::{Dot, RegionId, ReplicaId, StartTags, VersionVector};
 use tombolo_memory::{Account, MemoryBudget};
 use tombolo_replication::access::Scope;
 use tombolo_replication::feed::FeedBatch;
@@ -89,9 +89,9 @@ impl RestrictedRegion {
         self.0.peers().connected(protocol_min)
     }
 
-    /// Returns true if `position` has seen a change that is known to be lost.
-    pub async fn has_lost(&self, position: &TaggedVector) -> bool {
-        let is_lost = self.0.peers().has_lost(position).await;
+    /// Returns true if a position with these `tags` has seen a change that is known to be lost.
+    pub async fn has_lost(&self, tags: &StartTags) -> bool {
+        let is_lost = self.0.peers().has_lost(tags).await;
         if is_lost {
             self.0.metrics().lost_positions.inc();
         }

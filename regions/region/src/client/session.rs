@@ -173,7 +173,7 @@ impl ClientCall<'_> {
         loop {
             let found = self.region.peers().route(&mut router).await;
             self.truncate_session(router.last_seqs().clone());
-            self.lost_seqs.extend(router.lost_seqs());
+            self.context.lost_seqs.extend(router.lost_seqs());
             let Routed::There(peer) = found? else { return Ok(None) };
             if let ForwardOutcome::Answered(reply) = self.forward(peer, peer_wait).await?
                 && reply.status() != NOT_DONE

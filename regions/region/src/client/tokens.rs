@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_causality::{ReplicaId, TaggedVector, VersionVector};
+use tombolo_causality::{ReplicaId, StartTag, TaggedVector, VersionVector};
 use tombolo_protocol::ItemResponse;
 use tombolo_replication::StartRecords;
 use tombolo_replication::leader::{Condition, WriteCommand};
@@ -108,8 +108,11 @@ impl ClientCall<'_> {
     /// Returns true if `version` has seen a write that is known to be lost, and counts it.
     pub(super) fn is_lost(&self, version: &TaggedVector) -> bool {
         let view = self.region.data().borrow_view();
+        let is_beyond_end = |StartTag { dot, .. }| {
+            self.context.lost_seqs.get(&dot.replica).is_some_and(|end| dot.seq > *end)
+        };
         let is_lost = view.catalog().starts().has_lost(&version.tags, view.vector())
-            || self.lost_seqs.iter().any(|(replica, end)| version.vector.get(replica) > *end);
+            || version.tags.iter().any(is_beyond_end);
         if is_lost {
             self.region.metrics().lost_versions.inc();
         }

@@ -139,6 +139,10 @@ impl LiveFeed {
                 () = sleep_until(due) => {}
             }
         }
+        if page.rows.sequences.has_lost().await {
+            // The last sequence keeps its lost tag, so the client's next request starts over.
+            return Ok(FeedChunk { bytes: page.ending()?.into_bytes().into(), rest: None });
+        }
         if self.has_heartbeat && Instant::now() >= due {
             self.sent_at = Instant::now();
             return Ok(FeedChunk { bytes: b"\n".to_vec().into(), rest: Some(page) });

@@ -25,7 +25,7 @@ const LISTED_IDS_MAX: usize = 10_000;
 pub(super) const SLICE_TIME: Duration = Duration::from_millis(20);
 
 pub(super) struct ChangesPage {
-    rows: FeedRows,
+    pub(super) rows: FeedRows,
     limit: usize,
     step: FeedStep,
     /// The vector of the first slice, or `None` before that.

@@ -3,7 +3,7 @@
 //! So a sequence carries the [ids of the starts](tombolo_replication::StartRecords) that wrote its changes. A client
 //! whose sequence has seen a lost change starts from the beginning.
 
-use tombolo_causality::{StartTags, TaggedVector};
+use tombolo_causality::StartTags;
 use tombolo_region::RestrictedRegion;
 
 use crate::database::CouchDatabase;
@@ -26,12 +26,16 @@ impl ClientSequences {
     /// Decodes the sequence from which the client continues.
     pub(super) async fn resume(&mut self, since: &str) -> Result<Sequence, CouchError> {
         let (sequence, tags) = self.codec.decode(since)?;
-        let seen = TaggedVector { vector: sequence.named(), tags };
-        if self.region.has_lost(&seen).await {
+        if self.region.has_lost(&tags).await {
             return Ok(Sequence::default());
         }
-        self.tags = seen.tags;
+        self.tags = tags;
         Ok(sequence)
+    }
+
+    /// Returns true if this region has learned since [`Self::resume`] that the client's sequence saw a lost change.
+    pub(super) async fn has_lost(&self) -> bool {
+        self.region.has_lost(&self.tags).await
     }
 
     pub(super) fn encode(&self, sequence: &Sequence) -> Result<String, CouchError> {

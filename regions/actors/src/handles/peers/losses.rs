@@ -7,25 +7,25 @@ use core::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::time::Instant;
-use tombolo_causality::{ReplicaId, StartTag, TaggedVector, VersionVector};
+use tombolo_causality::{ReplicaId, StartTag, StartTags, VersionVector};
 use tombolo_protocol::Probe;
 use tombolo_replication::read_router::{Hop, ReadRouter, Report};
 
 use super::Peers;
 
 impl Peers<'_> {
-    /// Returns true if `token` has seen a change that is known to be lost. It waits for no change to arrive.
+    /// Returns true if one of the tagged changes is known to be lost. It waits for no change to arrive.
     ///
-    /// It asks a peer only if the token names a start or an incarnation that this region does not know to be running.
-    pub async fn has_lost(self, token: &TaggedVector) -> bool {
+    /// It asks a peer only if a tag names a start or an incarnation that this region does not know to be running.
+    pub async fn has_lost(self, tags: &StartTags) -> bool {
         let is_lost_by_records = || {
             let view = self.0.data().view();
-            view.catalog().starts().has_lost(&token.tags, view.vector())
+            view.catalog().starts().has_lost(tags, view.vector())
         };
         if is_lost_by_records() {
             return true;
         }
-        let doubtful = token.tags.iter().filter(|tag| self.is_doubtful(*tag));
+        let doubtful = tags.iter().filter(|tag| self.is_doubtful(*tag));
         let doubtful: VersionVector = doubtful.map(|tag| (tag.dot.replica, tag.dot.seq)).collect();
         if doubtful.is_empty() {
             return false;
