@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 
 pub use self::unrecorded::{StartFindings, Suspicion, UnrecordedLosses};
+use crate::Catalog;
 
 /// The kind of event that may have lost writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -77,6 +78,22 @@ impl LossCause {
 impl Loss {
     /// The first protocol that reads the record of a loss.
     pub const PROTOCOL_MIN: u8 = 6;
+
+    /// The time in which a proposed removal may still be agreed, as when a majority returns.
+    const PROPOSAL_MS: u64 = 24 * 60 * 60 * 1_000;
+    /// The time in which several regions may note one removal.
+    const SAME_REMOVAL_MS: u64 = 60_000;
+
+    /// Returns false if this is the removal of a region that `catalog` still has as a member.
+    pub fn has_happened(self, catalog: &Catalog) -> bool {
+        let is_removed = catalog.members().is_some_and(|members| !members.contains(self.region));
+        self.cause != LossCause::Removed || is_removed
+    }
+
+    /// Returns true if this is a proposed removal that will no longer happen.
+    pub fn has_lapsed(self, catalog: &Catalog, now_ms: u64) -> bool {
+        !self.has_happened(catalog) && now_ms.abs_diff(self.at_ms) > Self::PROPOSAL_MS
+    }
 }
 
 impl LossRecord {
@@ -112,9 +129,14 @@ impl LossRecords {
         &self.records
     }
 
-    /// Returns true if `loss` is recorded.
-    pub fn contains(&self, loss: Loss) -> bool {
-        self.records.iter().any(|record| record.loss == loss)
+    /// Returns true if `loss` is recorded, or is a removal that another region has recorded at about the same time.
+    pub fn covers(&self, loss: Loss) -> bool {
+        let is_same_removal = |other: Loss| {
+            other.cause == LossCause::Removed
+                && Loss { at_ms: loss.at_ms, ..other } == loss
+                && other.at_ms.abs_diff(loss.at_ms) <= Loss::SAME_REMOVAL_MS
+        };
+        self.records.iter().any(|record| record.loss == loss || is_same_removal(record.loss))
     }
 
     /// Adds a record. The result does not depend on the order of additions.
@@ -155,11 +177,30 @@ fn writes_of(region: RegionId, vector: &VersionVector) -> impl Iterator<Item = (
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::{region, replica_id};
+    use crate::fixtures::{founding, region, remove, replica_id};
 
     fn record(at_ms: u64, seen: &VersionVector) -> LossRecord {
         let loss = Loss { at_ms, region: region("a"), cause: LossCause::Empty };
         LossRecord::new(loss, Dot::new(replica_id("a", 2), at_ms), seen)
+    }
+
+    #[test]
+    fn a_proposed_removal_is_a_loss_only_once_it_is_agreed_and_counts_once() {
+        let loss = Loss { at_ms: 5, region: region("b"), cause: LossCause::Removed };
+        let late_ms = 6 + Loss::PROPOSAL_MS;
+        let mut catalog = Catalog::default();
+        assert!(!loss.has_happened(&catalog));
+        assert!(!loss.has_lapsed(&catalog, 6) && loss.has_lapsed(&catalog, late_ms));
+
+        let by = Dot::new(replica_id("a", 1), 1);
+        catalog.update_members(founding(&["a", "b"]).after(remove("b"), by));
+        assert!(loss.has_happened(&catalog) && !loss.has_lapsed(&catalog, late_ms));
+
+        let mut records = LossRecords::default();
+        records.add(LossRecord::new(loss, by, &VersionVector::new()));
+        assert!(records.covers(Loss { at_ms: 9, ..loss }));
+        assert!(!records.covers(Loss { at_ms: late_ms, ..loss }));
+        assert!(!records.covers(Loss { region: region("c"), ..loss }));
     }
 
     #[test]

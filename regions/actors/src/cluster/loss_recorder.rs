@@ -11,6 +11,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 use tombolo_causality::VersionVector;
 use tombolo_replication::{Loss, LossCause};
+use tombolo_storage::disk::Disk;
 use tombolo_storage::with_causes;
 
 use super::catalog_order::CatalogOrder;
@@ -35,13 +36,18 @@ enum CaughtUp {
 pub(crate) struct LossRecorder {
     replicas: Arc<Replicas>,
     order: CatalogOrder,
+    disk: Arc<dyn Disk>,
+    /// True if the start has left open whether the directory is an old copy, until it turns out to be one.
+    is_suspected: bool,
     /// True while the file of unrecorded losses lags behind.
     is_unstored: bool,
 }
 
 impl LossRecorder {
-    pub(crate) fn new(replicas: Arc<Replicas>, order: CatalogOrder) -> Self {
-        Self { replicas, order, is_unstored: false }
+    pub(crate) fn new(replicas: Arc<Replicas>, order: CatalogOrder, disk: Arc<dyn Disk>) -> Self {
+        let is_suspected =
+            replicas.losses.unrecorded().suspicion.is_some() && !replicas.has_amnesia();
+        Self { replicas, order, disk, is_suspected, is_unstored: false }
     }
 
     /// Works until nothing is left to record, or the region has caught up with every member.
@@ -81,7 +87,8 @@ impl LossRecorder {
     async fn attempt(&mut self, caught_up: CaughtUp) {
         self.notice(caught_up);
         self.store().await;
-        let is_due = !self.replicas.losses.unrecorded().losses.is_empty()
+        self.begin_amnesia_if_outdated().await;
+        let is_due = !self.due().is_empty()
             && self.replicas.membership.gate().allows(Loss::PROTOCOL_MIN)
             && !self.replicas.transfer.is_running()
             && !self.order.membership_status.has_stopped_writes();
@@ -89,14 +96,32 @@ impl LossRecorder {
             return;
         }
         self.excuse_joining();
-        let losses = self.replicas.losses.unrecorded().losses.clone();
-        for loss in losses {
+        for loss in self.due() {
             if let Err(error) = self.record(loss).await {
                 tracing::debug!(%error, "cannot record a possible loss of writes; retrying");
                 break;
             }
         }
         self.store().await;
+    }
+
+    /// Returns the losses that need a record now. It drops the removals that have failed or are recorded elsewhere.
+    fn due(&self) -> Vec<Loss> {
+        let view = self.replicas.views.load();
+        let catalog = view.catalog();
+        let losses = &mut self.replicas.losses.unrecorded().losses;
+        losses
+            .retain(|loss| !loss.has_lapsed(catalog, wall_ms()) && !catalog.losses().covers(*loss));
+        losses.iter().copied().filter(|loss| loss.has_happened(catalog)).collect()
+    }
+
+    /// Keeps a directory out of quorums once a peer has shown that it is an old copy, as a start does.
+    async fn begin_amnesia_if_outdated(&mut self) {
+        let replicas = &self.replicas;
+        if self.is_suspected && replicas.losses.unrecorded().has_loss_of(replicas.own.region) {
+            self.is_suspected = false;
+            replicas.begin_amnesia(Arc::clone(&self.disk)).await;
+        }
     }
 
     /// Weighs the evidence about the region's own directory.
@@ -143,7 +168,7 @@ impl LossRecorder {
         let sent = self.order.leader.send(RecordLoss { loss, reply }).await;
         sent.map_err(|_| SubmitError::Stopping)?;
         durable.await.unwrap_or(Err(SubmitError::Stopping))?;
-        self.replicas.losses.unrecorded().losses.retain(|other| *other != loss);
+        self.replicas.losses.withdraw(loss);
         tracing::warn!(
             region = %loss.region,
             cause = loss.cause.name(),

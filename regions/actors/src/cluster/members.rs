@@ -3,10 +3,9 @@
 //!
 //! Until then it is pending, and a repeated call waits for the same change.
 
-use tombolo_causality::RegionId;
 use tombolo_replication::leader::CatalogCommand;
 use tombolo_replication::space::SpaceCommand;
-use tombolo_replication::{LossCause, MemberCommand};
+use tombolo_replication::{Loss, MemberCommand};
 use tombolo_storage::with_causes;
 
 use crate::cluster::catalog_order::{Agreed, CatalogOrder, ConfirmationScope, OrderError};
@@ -42,44 +41,46 @@ impl MemberCalls {
         {
             order.agree_on_spaces(SpaceCommand::Lose(region)).await?;
         }
-        let lost = self.lost_by(&command);
-        let (dot, answer) = match order.agree(CatalogCommand::Members(command)).await? {
+        let noted = self.note_loss(&command).await;
+        let agreed = order.agree(CatalogCommand::Members(command)).await;
+        let may_have_removed = matches!(
+            agreed,
+            Ok(Agreed::Done(_)) | Err(OrderError::Elsewhere(_) | OrderError::Undecided(_))
+        );
+        if let Some(loss) = noted.filter(|_| !may_have_removed) {
+            order.membership_status.losses.withdraw(loss);
+        }
+        let (dot, answer) = match agreed? {
             Agreed::Done(dot) => (Some(dot), MemberAnswer::Changed),
             Agreed::Unchanged(by) => (by, MemberAnswer::Unchanged),
         };
-        if let Some(region) = lost {
-            self.note_loss(region, answer).await;
-        }
         if let Some(dot) = dot {
             order.confirm(dot, ConfirmationScope::Everywhere).await?;
         }
         Ok(answer)
     }
 
-    /// Returns the region that `command` removes although it may hold unshipped writes.
-    fn lost_by(&self, command: &MemberCommand) -> Option<RegionId> {
+    /// Notes a loss if `command` removes a member that may hold unshipped writes. It is recorded once that member is gone.
+    ///
+    /// Returns the loss unless an earlier call has noted it.
+    async fn note_loss(&self, command: &MemberCommand) -> Option<Loss> {
         let MemberCommand::Remove { region, is_lost } = *command else { return None };
         let order = &self.catalog_order;
+        let members = order.membership.members();
         let is_away = order.links.get(&region).is_some_and(|link| !link.is_peer_running());
-        let is_joining = order.membership.members().is_joining(region);
-        ((is_lost || is_away) && !is_joining).then_some(region)
-    }
-
-    /// Has the loss of `region` recorded. A repeated call does so only if the first one has not got that far.
-    async fn note_loss(&self, region: RegionId, answer: MemberAnswer) {
-        let order = &self.catalog_order;
-        let losses = &order.membership_status.losses;
-        let known = losses.all(order.own, &order.views);
-        let latest = known.as_slice().iter().rfind(|record| record.loss.region == region);
-        let is_known = latest.is_some_and(|record| record.loss.cause == LossCause::Removed);
-        if answer == MemberAnswer::Unchanged && is_known {
-            return;
+        let may_have_written = members.contains(region)
+            && !members.is_joining(region)
+            && !order.views.load().catalog().is_empty();
+        if !may_have_written || !is_lost && !is_away {
+            return None;
         }
-        losses.add_removal(region);
+        let losses = &order.membership_status.losses;
+        let loss = losses.add_removal(region)?;
         if let Err(error) = losses.store().await {
-            // The removal is agreed, and the recorder tries again.
+            // The removal must work on a full disk too, and the recorder tries again.
             tracing::warn!(error = with_causes(&error), "cannot note the loss of a removed region");
         }
+        Some(loss)
     }
 }
 

@@ -58,10 +58,21 @@ impl LossStatus {
         Ok(())
     }
 
-    /// Notes that `region` was removed as lost.
-    pub(crate) fn add_removal(&self, region: RegionId) {
-        self.unrecorded().add(Loss { at_ms: wall_ms(), region, cause: LossCause::Removed });
+    /// Notes that `region` is about to be removed as lost. Returns `None` if that is noted already.
+    pub(crate) fn add_removal(&self, region: RegionId) -> Option<Loss> {
+        let loss = Loss { at_ms: wall_ms(), region, cause: LossCause::Removed };
+        let mut unrecorded = self.unrecorded();
+        if unrecorded.has_loss_of(region) {
+            return None;
+        }
+        unrecorded.add(loss);
         self.added.notify_one();
+        Some(loss)
+    }
+
+    /// Forgets a loss that is recorded, or that has not happened.
+    pub(crate) fn withdraw(&self, loss: Loss) {
+        self.unrecorded().losses.retain(|other| *other != loss);
     }
 
     /// Waits until a removal has been added since the last call.
@@ -86,7 +97,7 @@ impl LossStatus {
         let is_joining = view.catalog().members().is_some_and(|it| it.is_joining(own.region));
         for loss in unrecorded {
             let is_excused = is_joining && loss.region == own.region;
-            if !is_excused && !all.contains(loss) {
+            if !is_excused && loss.has_happened(view.catalog()) && !all.covers(loss) {
                 all.add(LossRecord::new(loss, next, view.vector()));
             }
         }

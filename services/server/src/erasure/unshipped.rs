@@ -10,6 +10,7 @@ use std::path::Path;
 use anyhow::{Context as _, bail};
 use tombolo_causality::VersionVector;
 use tombolo_region::{ErasureAnswers, StoppedRegion};
+use tombolo_storage::RefusedWrites;
 use tombolo_storage::disk::sync_parent;
 
 use crate::unshipped::{CounterTotals, LivingCluster, export};
@@ -40,6 +41,7 @@ pub(super) fn save(
     let Some(held) = &answers.held else {
         bail!("no member has confirmed that this region may erase its copy ({causes})");
     };
+    let held = &without_forks(held, stores)?;
     if stores.iter().all(|store| held.descends(store.view.vector())) {
         return Ok(());
     }
@@ -55,6 +57,20 @@ pub(super) fn save(
         tracing::error!(writes, file = %file.display(), "saved the writes that no member of the space has");
     }
     Ok(())
+}
+
+/// Returns the changes of `held` that are surely those of `stores`.
+///
+/// A refused region may have forked. The members then hold other changes under its dots, so all its writes are saved.
+fn without_forks(held: &VersionVector, stores: &[StoppedRegion]) -> anyhow::Result<VersionVector> {
+    for store in stores {
+        if RefusedWrites::read(&*store.files)?.is_some() {
+            let own = store.identity.replica.region;
+            let others = held.iter().filter(|(it, _)| it.region != own || it.is_agreed());
+            return Ok(others.collect());
+        }
+    }
+    Ok(held.clone())
 }
 
 /// Creates the file if there are writes, and returns their number.

@@ -65,7 +65,7 @@ impl UnrecordedLosses {
         now_ms: u64,
     ) {
         let region = running.region;
-        self.losses.retain(|loss| !records.contains(*loss));
+        self.losses.retain(|loss| !records.covers(*loss));
         // The writes of a later replica would look like those from a peer.
         if self.suspicion.as_ref().is_some_and(|it| Some(it.replica) == stored) {
             self.notice_writes(records, applied, now_ms);

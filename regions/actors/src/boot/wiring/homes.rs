@@ -72,14 +72,15 @@ impl Wiring<'_> {
             threads.links.run(move || replicas.await_data(disk));
         }
         let catalog_order = open.tables.catalog_order.clone();
-        let mut recorder = LossRecorder::new(Arc::clone(&replicas), catalog_order.clone());
+        let mut recorder =
+            LossRecorder::new(Arc::clone(&replicas), catalog_order.clone(), Arc::clone(disk));
         let recovering = Arc::clone(&replicas);
         let disk = Arc::clone(disk);
         threads.links.run(move || async move {
             // The recorder must see an added region while that is still joining.
             recorder.catch_up().await;
             let recovery = async {
-                if has_amnesia {
+                if recovering.has_amnesia() {
                     recovering.recover(disk, catalog_order).await;
                 }
             };

@@ -41,6 +41,17 @@ impl Replicas {
         if self.has_amnesia() || has_grown { OwnWrites::Lost } else { OwnWrites::Kept }
     }
 
+    /// Begins the amnesia of a running region. [`Self::recover`] ends it.
+    pub(crate) async fn begin_amnesia(&self, disk: Arc<dyn Disk>) {
+        self.amnesia.store(true, Ordering::Release);
+        if let Ok(Err(error)) = host::blocking(move || Amnesia::mark(&*disk)).await {
+            tracing::warn!(
+                error = with_causes(&error),
+                "cannot mark the data directory as outdated; after a restart it counts for quorums at once"
+            );
+        }
+    }
+
     /// Ends the amnesia as soon as that is safe. An added region joins first.
     pub(crate) async fn recover(self: Arc<Self>, disk: Arc<dyn Disk>, catalog_order: CatalogOrder) {
         self.catch_up(&VersionVector::new()).await;

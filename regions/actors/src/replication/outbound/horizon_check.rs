@@ -1,7 +1,7 @@
-//! The outbound connection finds out whether a peer refuses this region's own changes as behind the horizon.
+//! The outbound connection finds out whether a peer refuses changes of this region's log as behind the horizon.
 //!
-//! The peer's refusal goes to the sender, which may only have relayed the change. So the region applies the peer's
-//! rule to its own log. That needs no new frame, and works with every release. A healthy link reads nothing here.
+//! Every later write here depends on such a change, whoever wrote it, and would never arrive. The region applies the
+//! peer's rule to its own log. That needs no new frame, and works with every release. A healthy link reads nothing here.
 
 use std::sync::Arc;
 
@@ -18,7 +18,6 @@ use crate::status::health::RegionHealth;
 
 /// The check for one connection, which has passed the check for a fork.
 pub(super) struct HorizonCheck {
-    own: RegionId,
     peer: RegionId,
     /// The changes that the peer had at the handshake.
     held: VersionVector,
@@ -32,7 +31,6 @@ pub(super) struct HorizonCheck {
 impl HorizonCheck {
     pub(super) fn new(outbound: &OutboundConnection, log: SharedLog, welcome: &Welcome) -> Self {
         Self {
-            own: outbound.own.region,
             peer: outbound.link.peer,
             held: welcome.vector.clone(),
             horizon: welcome.horizon.clone(),
@@ -42,7 +40,7 @@ impl HorizonCheck {
         }
     }
 
-    /// Records the peer's refusal, if the connection has `ended` over a change of this region.
+    /// Records the peer's refusal, if the connection has `ended` over a change that it will never accept.
     pub(super) async fn record_refusal(
         &self,
         ended: &ConnectionError,
@@ -70,14 +68,14 @@ impl HorizonCheck {
         Ok(())
     }
 
-    /// Returns the first change that the peer lacks of each of this region's incarnations, if that change is behind
+    /// Returns the first change that the peer lacks of each stream, if that change is behind
     /// the peer's horizon. A later change has seen all that the first has.
     async fn changes_behind(&self) -> Result<VersionVector, ConnectionError> {
         let applied = Arc::clone(self.views.load().vector());
         let mut behind = VersionVector::new();
         for (replica, last) in applied.iter() {
             let held = self.held.get(&replica);
-            if replica.region != self.own || replica.is_agreed() || held >= last {
+            if replica.is_agreed() || held >= last {
                 continue;
             }
             // The peer gets a released change by a state transfer, which refuses none.
