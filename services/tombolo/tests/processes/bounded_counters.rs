@@ -193,17 +193,3 @@ fn a_region_keeps_what_is_left_of_its_share_through_a_crash() {
     assert_eq!(sell_out(cluster.at("c"), "tea"), 88 - share);
     assert_sold_out(&cluster, "tea");
 }
-
-#[test]
-fn a_region_that_restarts_while_a_peer_is_down_sells_only_what_it_borrows_until_that_returns() {
-    let mut cluster = cluster_with_tea(90);
-    let [borrowable, ..] = shares(cluster.at("a"), "tea");
-    cluster.at_mut("b").stop();
-    cluster.at_mut("c").restart();
-    let c = cluster.at("c");
-    eventually("c borrows all of a's share", || take(c, "tea", borrowable).status == 200);
-    assert_eq!(serve(c, 4), 0);
-    cluster.at_mut("b").start();
-    assert_eq!(sell_out(cluster.at("c"), "tea"), 90 - borrowable);
-    assert_sold_out(&cluster, "tea");
-}

@@ -104,7 +104,7 @@ fn recover(region: &LocalRegion, more: &[&str]) -> CliRun {
 /// Returns the lines that `export-unshipped` prints for `stopped`, and its notes.
 fn export(stopped: &LocalRegion, living: &LocalRegion) -> (Vec<Value>, String) {
     let directory = stopped.data_dir.to_str().unwrap();
-    let run = CliRun::at(living, &["export-unshipped", "--data-dir", directory]).expect(0);
+    let run = CliRun::at(living, &["export-unshipped", "--data-dir", directory]).expect_notes();
     (run.out.lines().map(|line| serde_json::from_str(line).unwrap()).collect(), run.errors)
 }
 
@@ -152,7 +152,7 @@ fn a_region_does_not_start_while_a_peer_knows_another_history_of_it() {
     assert_eq!(lines[2]["value"], json!({"increment": 10}));
     assert!(notes.contains("the others refuse these writes"), "{notes}");
 
-    let recovered = recover(cluster.at("b"), &[]).expect(0).json();
+    let recovered = recover(cluster.at("b"), &[]).expect_notes().json();
     assert_eq!(column(recovered["recovered"].as_array().unwrap(), "key"), keys);
     assert_eq!(
         (&recovered["common_sequence"], &recovered["reauthored_changes"]),
@@ -221,7 +221,7 @@ fn late_peers_refuse_a_fork_of_an_earlier_incarnation() {
     cluster.at_mut("b").stop();
     let output = serve(&cluster.at("b").settings_file, &[]);
     assert!(refused(&output).contains("tombolo recover-fork"), "{output:?}");
-    let recovered = recover(cluster.at("b"), &[]).expect(0).json();
+    let recovered = recover(cluster.at("b"), &[]).expect_notes().json();
     assert_eq!(
         (&recovered["common_sequence"], &recovered["reauthored_changes"]),
         (&json!(3), &json!(10))
@@ -244,7 +244,7 @@ fn fork_recovery_needs_every_peer_that_is_not_excluded() {
     assert!(stranger.errors.contains("cannot exclude d"), "{stranger:?}");
     let settings = cluster.at("b").settings_file.to_str().unwrap().to_owned();
     let without = ["recover-fork", "--config", &settings, "--without", "c"];
-    let shown = CliRun::standalone(&without).expect(0);
+    let shown = CliRun::standalone(&without).expect_notes();
     assert!(shown.out.contains("FORKED AFTER"), "{shown:?}");
     for name in ["b", "c"] {
         cluster.at_mut(name).start();
@@ -262,7 +262,7 @@ fn fork_recovery_keeps_the_tokens_of_the_forked_history() {
     let token = Token::revocation(TokenId(7));
     let mut file = TokenFile { is_outdated: false, tokens: vec![token] };
     fs::write(b.data_dir.join("tokens"), file.encode().unwrap()).unwrap();
-    recover(b, &[]).expect(0);
+    recover(b, &[]).expect_notes();
     file.is_outdated = true;
     assert_eq!(fs::read(b.data_dir.join("tokens")).unwrap(), file.encode().unwrap());
 }
@@ -277,7 +277,7 @@ fn a_region_that_was_added_later_recovers_like_any_other() {
     // Its settings name a only; it knows the others by the list of members.
     fork(&mut d, &cluster.all(), "copy");
     assert!(refused(&serve(&d.settings_file, &[])).contains("tombolo recover-fork"));
-    assert_eq!(recover(&d, &[]).expect(0).json()["reauthored_changes"], 7);
+    assert_eq!(recover(&d, &[]).expect_notes().json()["reauthored_changes"], 7);
     d.start();
     d.wait_caught_up();
     let [a, b, c] = cluster.all();

@@ -100,3 +100,30 @@ fn a_removal_as_lost_is_recorded_once_and_a_join_is_not() {
     });
     assert_eq!(losses(c), json!([["c", "removed"]]));
 }
+
+#[test]
+fn an_old_copy_that_is_noticed_late_counts_for_no_quorum_until_it_has_heard_all() {
+    let mut cluster = LocalCluster::start();
+    cluster.at("a").define("notes", "register");
+    let directory = cluster.at("b").data_dir.clone();
+    let copy = directory.with_extension("copy");
+    cluster.at_mut("b").stop();
+    copy_directory(&directory, &copy);
+    cluster.at_mut("b").start();
+    cluster.at("b").put("notes", "k", 1);
+    cluster.converge();
+
+    for name in ["a", "b", "c"] {
+        cluster.at_mut(name).kill();
+    }
+    replace_contents(&directory, &copy);
+    cluster.at_mut("b").start();
+    cluster.at_mut("a").start();
+    eventually("a lists it", || losses(cluster.at("a")) == json!([["b", "outdated"]]));
+    let read = |cluster: &LocalCluster| {
+        cluster.at("a").call("GET", "/v1/tables/notes/items/k?r=2&timeout_ms=500", None).status
+    };
+    assert_eq!(read(&cluster), 503);
+    cluster.at_mut("c").start();
+    eventually("the quorum answers", || read(&cluster) == 200);
+}

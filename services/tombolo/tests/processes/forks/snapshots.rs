@@ -100,7 +100,7 @@ fn the_refused_writes_of_an_old_snapshot_are_listed_and_recovered() {
     let (lines, notes) = export(cluster.at("b"), cluster.at("a"));
     assert_eq!(column(&lines, "key"), json!(["paid", "home"]));
     assert!(notes.contains("recover-fork") && !notes.contains("ships"), "{notes}");
-    let run = recover(cluster.at("b"), &[]).expect(0);
+    let run = recover(cluster.at("b"), &[]).expect_notes();
     let recovered = run.json();
     assert_eq!(column(recovered["recovered"].as_array().unwrap(), "key"), json!(["paid", "home"]));
     assert!(run.errors.contains("can bring back an item"), "{run:?}");
@@ -142,4 +142,18 @@ fn a_region_that_took_refused_writes_lists_them_and_recovers_its_own() {
     });
     cluster.converge();
     assert_eq!(cluster.all().map(|region| region.value("hits", "home")), [11; 3]);
+}
+
+#[test]
+fn a_region_that_has_only_applied_refused_writes_stops_its_own() {
+    let mut cluster = cluster_with_old_snapshots(&["c", "b"]);
+    cluster.start_together(&["b", "c"]);
+    for name in ["b", "c"] {
+        cluster.at(name).wait_caught_up();
+    }
+    cluster.at("b").increment("hits", "home", 10);
+    eventually("c takes the write", || cluster.at("c").value("hits", "home") == 11);
+    cluster.at_mut("b").kill();
+    cluster.at("a").control_link("c", "resume");
+    eventually("c stops", || cluster.at("c").describe()["impairment"] == "writes_refused");
 }

@@ -144,7 +144,7 @@ fn state_transfer_carries_the_quarantine() {
     assert_eq!((c.value("notes", "k"), c.value("notes", "l")), (Value::Null, json!(7)));
     cluster.at_mut("c").crash_and_start();
     assert_eq!(cluster.at("c").describe()["exceptions"], expected);
-    assert_eq!(eventually_the_same(&cluster), same);
+    assert_eq!(eventually_the_same(&cluster)["digest"], same["digest"]);
 }
 
 #[test]

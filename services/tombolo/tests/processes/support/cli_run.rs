@@ -58,6 +58,13 @@ impl CliRun {
         self
     }
 
+    /// Asserts that the command has succeeded, and has written notes to standard error.
+    #[track_caller]
+    pub(crate) fn expect_notes(self) -> Self {
+        assert!(self.code == 0 && !self.errors.is_empty(), "{self:?}");
+        self
+    }
+
     /// Parses standard output as JSON.
     #[track_caller]
     pub(crate) fn json(&self) -> Value {
