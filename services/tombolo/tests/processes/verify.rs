@@ -101,7 +101,7 @@ fn alter_b(cluster: &mut LocalCluster, alter: impl FnOnce(&Path)) {
     cluster.at_mut("b").start();
     cluster.wait_links_of("b", "up");
     eventually("all have the record of that start", || {
-        let vectors = cluster.all().map(|region| DataSummary::of(region).vector);
+        let vectors = cluster.all().map(|region| region.describe()["version_vector"].take());
         vectors[0] == vectors[1] && vectors[1] == vectors[2]
     });
 }
