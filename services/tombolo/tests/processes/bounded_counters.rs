@@ -9,9 +9,7 @@ use std::thread;
 use serde_json::{Value, json};
 
 use crate::strategies::{isolate, reconnect};
-use crate::support::{
-    HttpReply, LocalCluster, LocalRegion, NAMES, WAIT_TIMEOUT, eventually, item, until,
-};
+use crate::support::{HttpReply, LocalCluster, LocalRegion, NAMES, WAIT_TIMEOUT, item, until};
 
 const BORROW_ROUNDS: &str = "tombolo_borrow_rounds_total";
 
