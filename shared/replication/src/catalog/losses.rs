@@ -24,7 +24,7 @@ impl Catalog {
 
     /// Returns the catalog of a backup with the changes `imported`, as another cluster begins with it.
     ///
-    /// That cluster has its own members, spaces and losses.
+    /// The new cluster has its own members, spaces and losses.
     #[must_use]
     pub fn for_another_cluster(self, imported: VersionVector) -> Self {
         // The new members may run the backup's release, which must be able to read the catalog.
