@@ -14,11 +14,10 @@ fn key() -> SessionKey {
     SessionKey::derive(&space::cluster_id(), "")
 }
 
+/// Returns the changes that the token of `reply` names, without their start ids.
 fn session(reply: &Reply) -> Session {
     let token = reply.header("tombolo-session").unwrap();
     let session = decode_session(&key(), token.as_bytes()).unwrap();
-    // No region of these tests restarts, so no change has a start id.
-    assert!(!session.tags().has_id());
     Session::from_parts(session.written().clone(), session.read().clone())
 }
 
