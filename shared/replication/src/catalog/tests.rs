@@ -35,7 +35,8 @@ fn table_ids_are_unique() {
 
 #[test]
 fn a_name_clash_resolves_alike_in_either_order() {
-    let (one, mut other) = (definition(8, "a"), definition(1, "a"));
+    let one = definition(8, "a");
+    let mut other = definition(1, "a");
     other.id.0.replica.incarnation = Incarnation(2);
     let [mut left, mut right] = [Catalog::default(), Catalog::default()];
     for (catalog, tables) in [(&mut left, [&one, &other]), (&mut right, [&other, &one])] {
@@ -87,7 +88,8 @@ pub(super) fn of(tables: &[(u64, &str)]) -> Catalog {
 #[test]
 fn a_merge_tells_new_tables_from_dropped_ones() {
     // The peer has dropped table 1 and defined table 4.
-    let (ours, theirs) = (of(&[(1, "a"), (2, "b")]), of(&[(2, "b"), (4, "a")]));
+    let ours = of(&[(1, "a"), (2, "b")]);
+    let theirs = of(&[(2, "b"), (4, "a")]);
     assert_eq!(ours.joined(&at(2), &theirs, &at(4)), theirs);
     assert_eq!(theirs.joined(&at(4), &ours, &at(2)), theirs);
     assert_eq!(ours.joined(&at(2), &ours, &at(2)), ours);

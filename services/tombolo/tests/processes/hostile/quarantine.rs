@@ -144,7 +144,10 @@ fn state_transfer_carries_the_quarantine() {
     assert_eq!((c.value("notes", "k"), c.value("notes", "l")), (Value::Null, json!(7)));
     cluster.at_mut("c").crash_and_start();
     assert_eq!(cluster.at("c").describe()["exceptions"], expected);
-    assert_eq!(eventually_the_same(&cluster)["digest"], same["digest"]);
+    // The restart has written a start record, which moves only the vector.
+    let mut restarted = eventually_the_same(&cluster);
+    restarted["version_vector"] = same["version_vector"].clone();
+    assert_eq!(restarted, same);
 }
 
 #[test]
