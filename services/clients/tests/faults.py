@@ -42,6 +42,7 @@ class Proxy(ThreadingHTTPServer):
 
     "lose" passes it on and loses the answer, "502" replaces the answer, and a dictionary refuses the request.
     "drop" says in the answer that the region has dropped changes from the session. A function runs before the answer.
+    "ahead" gives a page of the feed a time in the far future.
     """
 
     def __init__(self, region: str, faults: list) -> None:
@@ -82,6 +83,9 @@ class Relay(BaseHTTPRequestHandler):
             fault()
         if fault == "drop":
             self.answer(response.status, [*response.getheaders(), ("Tombolo-Session-Lost", "1")], content)
+        elif fault == "ahead":
+            page = {**json.loads(content), "time": "2999-01-01T00:00:00.000Z"}
+            self.answer(response.status, [], json.dumps(page).encode())
         elif fault == "502":
             self.answer(502, [], b"<h1>Bad gateway</h1>")
         elif fault != "lose":

@@ -61,6 +61,13 @@ class Results(unittest.TestCase):
         self.assertEqual(keys(shorter), ["e/far"])
         self.assertGreaterEqual(datetime.now(UTC), datetime.fromisoformat(deadline))
 
+    def test_an_item_returns_when_the_clock_has_jumped_ahead_and_back(self):
+        self.db.put("issues", "c/1", OPEN, ttl_ms=3_600_000)
+        proxy = self.enterContext(Proxy(self.cluster.urls[0], [None, "ahead"]))
+        results = Client(proxy.url).watch("issues", prefix="c/")
+        with mock.patch("tombolo._watch.POLL_MS", 50):
+            self.assertEqual([keys(next(results)) for _ in range(3)], [["c/1"], [], ["c/1"]])
+
     def test_a_transaction_between_two_pages_is_shown_whole(self):
         def transfer(votes):
             self.db.transact([{"table": "issues", "key": key, "put": {"votes": votes}} for key in ("t/a", "t/b")])

@@ -71,6 +71,20 @@ void test("items expire by the region's clock, and a far deadline waits", async 
     }
 });
 
+void test("an item returns when the region's clock has jumped ahead and back", async () => {
+    await db.put(table, "c/1", OPEN, { ttl_ms: 3_600_000 });
+    let polls = 0;
+    const jumping: ClientOptions["fetch"] = async (url, init) => {
+        const response = await fetch(url.replace("wait_ms=5000", "wait_ms=50"), init);
+        if (!url.includes("/changes")) return response;
+        polls += 1;
+        if (polls > 1) return response;
+        return Response.json({ ...((await response.json()) as object), time: "2999-01-01T00:00:00.000Z" });
+    };
+    const results = cluster.client("us-east", { fetch: jumping }).watch({ table, prefix: "c/" });
+    assert.deepEqual((await take(results, 3)).map(keys), [["c/1"], [], ["c/1"]]);
+});
+
 void test("no result shows half a transaction, also if one falls between two pages", async () => {
     const transfer = (votes: number) =>
         db.transact([

@@ -17,6 +17,8 @@ const POLL_MS = 5000;
 const STEP_INTERVAL_MS = 25;
 /** A result of several pages is shown after this many runs, even if writes have overlapped each of them. */
 const RUNS_MAX = 3;
+/** The regions' clocks may differ by this much. A longer step back is a correction. */
+const CLOCK_SKEW_MS = 1000;
 
 export async function* watch<T>(cluster: Cluster, query: WatchQuery): AsyncGenerator<Item<T>[], void> {
     check(query);
@@ -66,6 +68,8 @@ class Watcher<T> {
     #runs = 0;
     /** The region's clock less the monotonic one. Until it is known, every deadline is due for a poll. */
     #clockOffsetMs = Infinity;
+    /** The latest time by which the list may have lost expired items. Only the feed tells the time. */
+    #judgedAtMs = -Infinity;
     #hasAnswer = false;
 
     constructor(cluster: Cluster, query: WatchQuery) {
@@ -75,9 +79,11 @@ class Watcher<T> {
 
     /** Runs the query, or polls once. Returns the result if it is fit to show. */
     async step(): Promise<Item<T>[] | undefined> {
+        // A run has no time, so a poll reads the clock at once, unless one has just done so.
+        const needsClock = !this.#list && this.#judgedAtMs === -Infinity;
         const isWhole = await (this.#list ? this.#poll(this.#list) : this.#run());
         this.#hasAnswer = true;
-        this.#mayWait = isWhole;
+        this.#mayWait = isWhole && !needsClock;
         if (!isWhole) return undefined;
         this.#runs = 0;
         return this.#list?.items;
@@ -94,6 +100,7 @@ class Watcher<T> {
         // The session covers all that was shown, so it keeps a new run from going back in time.
         if (mayRenew || isChangeTooLarge || error instanceof PositionExpired || isStale(error)) {
             this.#list = undefined;
+            this.#judgedAtMs = -Infinity;
             return true;
         }
         return isTransient(error);
@@ -134,7 +141,16 @@ class Watcher<T> {
         this.#position = page.next;
         // Only a page that reaches the present has a time. Before that, an extension of a deadline may still come.
         const nowMs = page.time === undefined ? -Infinity : Date.parse(page.time);
-        if (page.time !== undefined) this.#clockOffsetMs = nowMs - performance.now();
+        if (page.time !== undefined) {
+            this.#clockOffsetMs = nowMs - performance.now();
+            // A clock that was ahead has hidden items that have not expired.
+            if (nowMs < this.#judgedAtMs - CLOCK_SKEW_MS) {
+                this.#judgedAtMs = nowMs;
+                this.#list = undefined;
+                return false;
+            }
+            this.#judgedAtMs = Math.max(this.#judgedAtMs, nowMs);
+        }
         if (list.apply(page, nowMs) === "current") return !page.more;
         this.#list = undefined;
         return false;

@@ -25,6 +25,8 @@ POLL_MS = 5000
 STEP_INTERVAL_S = 0.025
 # A result of several pages is shown after this many runs, even if writes have overlapped each of them.
 RUNS_MAX = 3
+# The regions' clocks may differ by this much. A longer step back is a correction.
+CLOCK_SKEW_S = 1
 
 
 async def watch(cluster: Cluster, table: str, options: WatchOptions) -> AsyncGenerator[list[Item], None]:
@@ -69,13 +71,17 @@ class Watcher:
         self._runs = 0
         # The region's clock less the monotonic one. Until it is known, every deadline is due for a poll.
         self._clock_offset_s = math.inf
+        # The latest time by which the list may have lost expired items. Only the feed tells the time.
+        self._judged_at_s = -math.inf
         self._has_answer = False
 
     async def step(self) -> list[Item] | None:
         """Runs the query, or polls once. Returns the result if it is fit to show."""
+        # A run has no time, so a poll reads the clock at once, unless one has just done so.
+        needs_clock = not self._list and self._judged_at_s == -math.inf
         is_whole = await (self._poll(self._list) if self._list else self._run())
         self._has_answer = True
-        self._may_wait = is_whole
+        self._may_wait = is_whole and not needs_clock
         if not is_whole or not self._list:
             return None
         self._runs = 0
@@ -93,6 +99,7 @@ class Watcher:
         # The session covers all that was shown, so it keeps a new run from going back in time.
         if may_renew or is_change_too_large or isinstance(error, PositionExpired) or is_stale(error):
             self._list = None
+            self._judged_at_s = -math.inf
             return True
         return is_transient(error)
 
@@ -138,6 +145,12 @@ class Watcher:
         if "time" in page:
             now_s = datetime.fromisoformat(page["time"]).timestamp()
             self._clock_offset_s = now_s - time.monotonic()
+            # A clock that was ahead has hidden items that have not expired.
+            if now_s < self._judged_at_s - CLOCK_SKEW_S:
+                self._judged_at_s = now_s
+                self._list = None
+                return False
+            self._judged_at_s = max(self._judged_at_s, now_s)
         if live.apply(page["changes"], now_s) == "current":
             return not page.get("more")
         self._list = None
