@@ -52,7 +52,7 @@ pub(crate) async fn erase(
         )?;
         if !stores.is_empty() || !backups.is_empty() {
             let known = process.spaces.get();
-            let answers = ErasureAnswers::ask(settings, space, &known, &process.tls).await;
+            let answers = ErasureAnswers::ask(settings, space, &stores, &known, &process.tls).await;
             unshipped::save(&stores, &answers, directory)?;
         }
     }

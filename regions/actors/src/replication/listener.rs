@@ -8,9 +8,9 @@ use core::time::Duration;
 use tokio::sync::oneshot;
 use tombolo_causality::{RegionId, ReplicaId};
 use tombolo_protocol::{Frame, HandshakeRefusal, Hello, Purpose, RefusalCode, Welcome};
-use tombolo_replication::StreamPosition;
 use tombolo_replication::fork::start_ids;
 use tombolo_replication::intake::Input;
+use tombolo_replication::{StartRecord, StreamPosition};
 use tombolo_storage::View;
 use tombolo_storage::journal::JournalReader;
 
@@ -123,7 +123,13 @@ impl ReplicationListener {
             Purpose::Forward => self.serve_forwarding(caller()?, reader, writer).await,
             Purpose::Verify => self.serve_verification(caller()?, reader, writer).await,
             Purpose::CatchUp => self.serve_state_transfer(caller()?, reader, writer).await,
-            Purpose::Erase => self.confirm_erasure(protocol, writer).await,
+            Purpose::Erase => {
+                self.confirm_erasure(protocol, &mut writer).await?;
+                if protocol < StartRecord::PROTOCOL_MIN {
+                    return Ok(ConnectionError::Closed);
+                }
+                Ok(self.serve_hashes(hello.region, reader, writer).await)
+            }
             Purpose::Agree => {
                 let agreement = self.agreement().ok_or(ConnectionError::Stopped)?;
                 Ok(agreement.transport.serve(hello.region, protocol, reader, writer).await)
@@ -178,11 +184,15 @@ impl ReplicationListener {
     }
 
     /// Tells a region that has left the space which changes are durable here.
-    async fn confirm_erasure(&self, protocol: u8, mut writer: FrameWriter) -> ConnectionEnd {
+    async fn confirm_erasure(
+        &self,
+        protocol: u8,
+        writer: &mut FrameWriter,
+    ) -> Result<(), ConnectionError> {
         let view = self.views.load_full();
         let own = self.open.borrow().as_ref().map(|open| open.own);
         let Some(replica) = own.filter(|_| !self.transfer.is_running()) else {
-            return Err(self.refuse(&mut writer, starting()).await);
+            return Err(self.refuse(writer, starting()).await);
         };
         let welcome = Welcome {
             replica,
@@ -193,7 +203,7 @@ impl ReplicationListener {
             knows_more_members: false,
         };
         writer.write(&Frame::Welcome(welcome)).await?;
-        Ok(ConnectionError::Closed)
+        Ok(())
     }
 
     /// Serves the history requests of `peer` against the current stream positions.

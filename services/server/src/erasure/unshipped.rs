@@ -61,7 +61,7 @@ pub(super) fn save(
 
 /// Returns the changes of `held` that are surely those of `stores`.
 ///
-/// A refused region may have forked. The members then hold other changes under its dots, so all its writes are saved.
+/// A refused region may have forked without a start record. The members then hold other changes under its dots, so all its writes are saved.
 fn without_forks(held: &VersionVector, stores: &[StoppedRegion]) -> anyhow::Result<VersionVector> {
     for store in stores {
         if RefusedWrites::read(&*store.files)?.is_some() {

@@ -103,7 +103,7 @@ impl HistoryClient {
     }
 
     /// Returns the starts of the requesting region, as the peer knows them. The peer must have start records.
-    pub(super) async fn starts(&mut self) -> Result<StartIds, ConnectionError> {
+    pub(crate) async fn starts(&mut self) -> Result<StartIds, ConnectionError> {
         self.writer.write(&Frame::RequestStarts).await?;
         match self.reader.read(HELLO_BYTES_MAX, Duration::MAX).await? {
             Frame::Starts(ids) => Ok(ids),

@@ -124,6 +124,12 @@ impl<'a> ShippingSurvey<'a> {
                  history of this data"
             ));
         }
+        if self.stopped.refused.is_some() && self.fork_points.is_empty() {
+            warnings.push(format!(
+                "a member has refused the writes of {name}, but the start records show no fork; if two \
+                 copies of {name} ran at once, the lines lack writes that only `tombolo recover-fork` finds"
+            ));
+        }
         if self.called.members.iter().any(|member| member == name) && self.namesake().is_none() {
             warnings.push(self.member_warning());
         }

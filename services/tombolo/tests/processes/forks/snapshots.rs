@@ -100,6 +100,7 @@ fn the_refused_writes_of_an_old_snapshot_are_listed_and_recovered() {
     let (lines, notes) = export(cluster.at("b"), cluster.at("a"));
     assert_eq!(column(&lines, "key"), json!(["paid", "home"]));
     assert!(notes.contains("recover-fork") && !notes.contains("ships"), "{notes}");
+    assert!(notes.contains("the start records show no fork"), "{notes}");
     let run = recover(cluster.at("b"), &[]).expect_notes();
     let recovered = run.json();
     assert_eq!(column(recovered["recovered"].as_array().unwrap(), "key"), json!(["paid", "home"]));
