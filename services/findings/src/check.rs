@@ -92,7 +92,7 @@ checks! {
         stopped: ""
     Region("region")
         running: "a region that was removed, copies a snapshot, has a hanging disk, lacks file \
-            descriptors, or has set changes aside"
+            descriptors, has not finished the recovery of a fork, or has set changes aside"
         stopped: "a region that was removed, or has set changes aside"
     Replication("replication")
         running: "a paused link; a lag of 10 s or more; a peer that needs a snapshot. Each is an \

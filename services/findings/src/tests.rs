@@ -105,6 +105,10 @@ fn a_fault_of_one_region_is_named() {
         ),
         (json!({"impairment": "disk_stalled"}), "b has a disk that does not respond"),
         (
+            json!({"recovery_pending": true}),
+            "b has not applied all writes that `tombolo recover-fork` has saved",
+        ),
+        (
             json!({"impairment": "writes_refused"}),
             "b runs on a forked or outdated copy of its data, and takes no writes",
         ),

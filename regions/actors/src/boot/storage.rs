@@ -9,6 +9,7 @@ use tombolo_storage::{Candidate, Lease, RecordDisk, StorageError};
 use super::retry_while_exhausted;
 use crate::error::StartError;
 use crate::host::reads::in_background;
+use crate::recovery::forks::finish_swap;
 
 /// The place of a region's data.
 #[derive(Debug)]
@@ -26,6 +27,7 @@ impl Storage {
         let disk = retry_while_exhausted(async || Ok(RealDisk::open(&settings.region.data_dir)?));
         let disk = disk.await?;
         Candidate::refuse_directory(&disk)?;
+        finish_swap(&settings.region.data_dir, &disk)?;
         Ok(Self::local(Arc::new(disk)))
     }
 

@@ -60,6 +60,11 @@ impl<'a> Health<'a> {
         self.awaits_data() || self.is_copying()
     }
 
+    /// Returns true until the region has applied all writes that `tombolo recover-fork` has saved.
+    pub fn is_recovery_pending(self) -> bool {
+        self.0.transfer.is_recovery_pending()
+    }
+
     /// Returns true during a state transfer.
     #[inline]
     pub fn is_copying(self) -> bool {

@@ -26,6 +26,7 @@ use tombolo_storage::disk::DiskOpenError;
 
 pub(crate) use self::history_client::{HistoryClient, incarnations, local_hashes};
 pub(crate) use self::history_server::serve_history;
+pub(crate) use self::recovery::finish_swap;
 pub use self::recovery::recover_fork;
 pub(crate) use self::replay::ForkReplay;
 pub use self::rewrite::{ForkedDisk, Rewritten};
@@ -80,7 +81,10 @@ pub enum ForkRecoveryError {
         region: RegionId,
     },
     /// A peer did not answer.
-    #[error("cannot get this region's history from {peer}: {because}")]
+    #[error(
+        "cannot get this region's history from {peer}: {because}; start {peer}, or pass it to --without if \
+         it was removed or is gone for good"
+    )]
     Unanswered {
         /// The peer.
         peer: RegionId,
@@ -162,7 +166,8 @@ pub enum ForkRecoveryError {
     /// An earlier attempt was interrupted.
     #[error(
         "{} is left over from an interrupted recovery; if it has no `identity` file, remove it; otherwise \
-         it is the old data directory, and you can start the region",
+         it is the old data directory: start the region, and see docs/operating/forked-history.md for the \
+         writes that were left out",
         path.display()
     )]
     LeftoverDirectory {

@@ -233,11 +233,11 @@ impl VerificationHistory {
     }
 }
 
-/// A region verifies its data against its peers after each state transfer.
+/// A region verifies its data against its peers after each state transfer, and after a fork recovery.
 ///
 /// The transferred state may lack items. If several regions lose their disks at about the same time, each has
 /// a different part of the lost data, and equal version vectors hide that. A verification finds and joins
-/// such items.
+/// such items. Regions also differ if a recovered write met a tombstone in some, and its collection in others.
 #[derive(Debug)]
 pub(crate) struct TransferCheck {
     pub(crate) transfer: Arc<TransferStatus>,

@@ -17,6 +17,8 @@ pub(crate) struct TransferStatus {
     is_running: AtomicBool,
     /// True from a start on an empty directory until the region has its cluster's data.
     is_empty: AtomicBool,
+    /// True until the region has applied all changes that a fork recovery has saved.
+    is_recovery_pending: AtomicBool,
     knowledge: Mutex<TransferKnowledge>,
     gaps: mpsc::Sender<EndOfLog>,
     ended: Notify,
@@ -45,6 +47,7 @@ impl TransferStatus {
             Arc::new(Self {
                 is_running,
                 is_empty: AtomicBool::new(false),
+                is_recovery_pending: AtomicBool::new(false),
                 knowledge: Mutex::new(TransferKnowledge { seen, starts: 0 }),
                 gaps,
                 ended: Notify::new(),
@@ -101,7 +104,20 @@ impl TransferStatus {
         self.ended.notify_one();
     }
 
-    /// Waits until a transfer has ended since the last call.
+    pub(crate) fn is_recovery_pending(&self) -> bool {
+        self.is_recovery_pending.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn begin_recovery(&self) {
+        self.is_recovery_pending.store(true, Ordering::Release);
+    }
+
+    pub(crate) fn end_recovery(&self) {
+        self.is_recovery_pending.store(false, Ordering::Release);
+        self.ended.notify_one();
+    }
+
+    /// Waits until a transfer or a fork recovery has ended since the last call.
     pub(crate) async fn ended(&self) {
         self.ended.notified().await;
     }

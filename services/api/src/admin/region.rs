@@ -109,6 +109,7 @@ pub(crate) fn get(
         longitude,
         storage_full: region.health().is_storage_full(),
         catching_up: region.health().is_catching_up(),
+        recovery_pending: region.health().is_recovery_pending(),
         impairment: region.health().impairment().map(Impairment::name).map(str::to_owned),
         resolver_failures: resolvers::failures(region, grants),
         redis_contests: redis.map(|redis| redis.contests(grants)).unwrap_or_default(),

@@ -25,6 +25,8 @@ pub(super) fn alarms(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Findin
         }
         if region.catching_up {
             alarms.push(catching_up(name));
+        } else if region.recovery_pending {
+            alarms.push(recovery_pending(name));
         }
         alarms.extend(quarantined(name, region.exceptions.len()));
     }
@@ -156,6 +158,20 @@ fn catching_up(name: &str) -> Finding {
             Check::Region,
             format!("{name} waits for its peers' data, and serves no items"),
             "Start its peers, keep its links up, and wait.",
+        )
+    }
+}
+
+fn recovery_pending(name: &str) -> Finding {
+    Finding {
+        id: format!("recovery-{name}"),
+        title: format!("The recovery of {name} is unfinished"),
+        effect: "Reads in all regions miss some of the recovered writes.".into(),
+        ..Finding::warning(
+            Check::Region,
+            format!("{name} has not applied all writes that `tombolo recover-fork` has saved"),
+            "Keep its old data directory, and start its peers. If this lasts, they have lost changes \
+             that those writes need; see docs/operating/forked-history.md.",
         )
     }
 }

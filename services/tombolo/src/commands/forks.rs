@@ -38,8 +38,14 @@ pub(super) fn recover(
     if !recovery.rewritten.recovered.is_empty() {
         print_note(
             "a recovered write can bring back an item that the members have deleted; start the region, \
-             run `tombolo verify`, and check the recovered items",
+             run `tombolo doctor`, and check the recovered items",
         );
+    }
+    for item in &recovery.rewritten.without_attachments {
+        print_note(&format!(
+            "{} is recovered without the bytes of an attachment; upload it again if it cannot be read",
+            describe_item(&recovery.catalog, item)
+        ));
     }
     if recovery.rewritten.left_over.is_empty() {
         return Ok(());
@@ -77,8 +83,12 @@ fn print_table(cx: &mut CommandContext<'_>, recovery: &ForkRecovery) -> Result<(
 
 fn describe(catalog: &Catalog, dot: Dot, item: Option<&ItemKey>) -> String {
     let Some(item) = item else { return format!("change {dot}") };
+    format!("change {dot} to {}", describe_item(catalog, item))
+}
+
+fn describe_item(catalog: &Catalog, item: &ItemKey) -> String {
     let table = table_name(catalog, item);
-    plain(&format!("change {dot} to key {:?} of table {table}", item.key.as_str()))
+    plain(&format!("key {:?} of table {table}", item.key.as_str()))
 }
 
 /// Returns the name of an item's table, or its id if it was dropped.
@@ -127,6 +137,10 @@ fn as_json(ForkRecovery { rewritten, catalog, old_directory }: &ForkRecovery) ->
         write
     });
     let recovered = rewritten.recovered.iter().map(|(dot, item)| write(*dot, Some(item)));
+    let without_attachments = rewritten.without_attachments.iter().map(|item| {
+        let table_name = table_name(catalog, item);
+        json!({"table": item.table.to_string(), "table_name": table_name, "key": item.key.as_str()})
+    });
     json!({
         "replica": rewritten.from.to_string(),
         "common_sequence": rewritten.common,
@@ -135,6 +149,7 @@ fn as_json(ForkRecovery { rewritten, catalog, old_directory }: &ForkRecovery) ->
         "carried_changes": rewritten.carried,
         "recovered": recovered.collect::<Value>(),
         "left_over": left_over.collect::<Value>(),
+        "without_attachments": without_attachments.collect::<Value>(),
         "set_aside": old_directory.display().to_string(),
     })
 }

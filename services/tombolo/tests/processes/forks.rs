@@ -256,6 +256,28 @@ fn fork_recovery_needs_every_peer_that_is_not_excluded() {
 }
 
 #[test]
+fn a_start_finishes_an_interrupted_recovery_and_reports_the_writes_that_still_wait() {
+    let mut cluster = forked();
+    let recovered = recover(cluster.at("b"), &[]).expect_notes().json();
+    // The command has ended just after its swap.
+    let data_dir = cluster.at("b").data_dir.clone();
+    let old = data_dir.with_added_extension("anew");
+    fs::rename(recovered["set_aside"].as_str().unwrap(), &old).unwrap();
+    fs::create_dir_all(old.join("spaces/other")).unwrap();
+
+    cluster.control_links_to("b", "pause");
+    cluster.at_mut("b").start();
+    assert!(data_dir.join("spaces/other").exists());
+    assert_eq!(cluster.at("b").describe()["recovery_pending"], true);
+
+    cluster.control_links_to("b", "resume");
+    eventually("b has applied the recovered writes", || {
+        cluster.at("b").describe()["recovery_pending"].is_null()
+    });
+    assert_both_histories(&cluster.all());
+}
+
+#[test]
 fn fork_recovery_keeps_the_tokens_of_the_forked_history() {
     let cluster = forked();
     let b = cluster.at("b");

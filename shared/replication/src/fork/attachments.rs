@@ -16,12 +16,14 @@ const ITEM_BYTES: usize = 1 << 10;
 pub struct AttachmentEmbedder {
     change_bytes_max: usize,
     embedded: BTreeSet<(ItemKey, [u8; 32])>,
+    /// The attachments that a change had no room for. Another change may carry them.
+    skipped: BTreeSet<(ItemKey, [u8; 32])>,
 }
 
 impl AttachmentEmbedder {
     /// Creates an embedder that grows no change beyond `change_bytes_max`.
     pub fn new(change_bytes_max: usize) -> Self {
-        Self { change_bytes_max, embedded: BTreeSet::new() }
+        Self { change_bytes_max, embedded: BTreeSet::new(), skipped: BTreeSet::new() }
     }
 
     /// Completes the next change. `state_of` reads an item as the forked region left it.
@@ -37,10 +39,12 @@ impl AttachmentEmbedder {
             let state = state_of(&item)?;
             let Some(tree) = state.as_deref().and_then(ItemState::revisions) else { continue };
             tree.embed_blobs(&mut write.delta, |blob| {
+                let attachment = (item.clone(), *blob.hash());
                 if bytes + blob.length() > self.change_bytes_max {
+                    self.skipped.insert(attachment);
                     return false;
                 }
-                let is_new = self.embedded.insert((item.clone(), *blob.hash()));
+                let is_new = self.embedded.insert(attachment);
                 if is_new {
                     bytes += blob.length();
                 }
@@ -48,5 +52,10 @@ impl AttachmentEmbedder {
             });
         }
         Ok(())
+    }
+
+    /// Returns the items with an attachment that no change carries. The peers may lack its bytes.
+    pub fn incomplete_items(&self) -> BTreeSet<ItemKey> {
+        self.skipped.difference(&self.embedded).map(|(item, _)| item.clone()).collect()
     }
 }

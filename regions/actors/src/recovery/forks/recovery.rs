@@ -1,16 +1,21 @@
 //! Recovery swaps a forked data directory for a new one.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::{fs, io};
 
 use rustix::fs::{AtFlags, CWD, RenameFlags, StatxAttributes, StatxFlags, renameat_with, statx};
 use tombolo_causality::{RegionId, ReplicaId};
 use tombolo_settings::Settings;
-use tombolo_storage::disk::{Disk, RealDisk, SPACE_FOLDERS, sync_parent};
+use tombolo_storage::ReauthoredReader;
+use tombolo_storage::disk::{Disk, DiskOpenError, RealDisk, SPACE_FOLDERS, sync_parent};
 
 use super::rewrite::ForkedDisk;
 use super::{ForkRecovery, ForkRecoveryError};
+use crate::error::StartError;
+
+/// The suffix of the new directory before the swap, and of the old one just after it.
+const SWAP_SUFFIX: &str = "anew";
 
 /// Recovers the region of `settings`, which must not be running. Skips the peers in `without`. Needs a tokio
 /// runtime, and blocks it.
@@ -22,10 +27,11 @@ pub async fn recover_fork(
 ) -> Result<ForkRecovery, ForkRecoveryError> {
     let data_dir = &settings.region.data_dir;
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(data_dir)?);
-    let beside = beside(data_dir, "anew");
+    let beside = beside(data_dir, SWAP_SUFFIX);
     // An earlier run has ended just after its swap.
-    if space_folders(&beside).iter().any(|path| path.exists()) {
-        move_spaces(&beside, data_dir)?;
+    if has_spaces(&beside) {
+        let moved = move_spaces(&beside, data_dir);
+        moved.map_err(|source| ForkRecoveryError::Io { path: beside.clone(), source })?;
         return Err(ForkRecoveryError::LeftoverDirectory { path: beside });
     }
     let forked = ForkedDisk::find(&disk, settings, without).await?;
@@ -51,6 +57,23 @@ pub async fn recover_fork(
     Ok(ForkRecovery { rewritten, catalog, old_directory })
 }
 
+/// Returns the other spaces to `data_dir` if its recovery has ended just after the swap. `disk` holds its lock.
+pub(crate) fn finish_swap(data_dir: &Path, disk: &dyn Disk) -> Result<(), StartError> {
+    let old = beside(data_dir, SWAP_SUFFIX);
+    // Only a directory that a recovery has just made has the file of reauthored changes.
+    if !has_spaces(&old) || ReauthoredReader::open(disk)?.is_none() {
+        return Ok(());
+    }
+    let moved = move_spaces(&old, data_dir);
+    moved.map_err(|source| DiskOpenError::Io { directory: old.clone(), source })?;
+    tracing::warn!(
+        old_directory = %old.display(),
+        "`tombolo recover-fork` was interrupted before it listed the writes that it left out; moved the \
+         other spaces back; see docs/operating/forked-history.md"
+    );
+    Ok(())
+}
+
 /// Returns true for a mount point, which cannot be swapped.
 fn is_mount_point(data_dir: &Path) -> bool {
     let found = statx(CWD, data_dir, AtFlags::SYMLINK_NOFOLLOW, StatxFlags::empty());
@@ -69,11 +92,11 @@ fn beside(data_dir: &Path, suffix: &str) -> PathBuf {
 fn exchange(data_dir: &Path, new: &Path, own: ReplicaId) -> Result<PathBuf, ForkRecoveryError> {
     let failed = |path: &Path| {
         let path = path.to_owned();
-        move |source: std::io::Error| ForkRecoveryError::Io { path, source }
+        move |source: io::Error| ForkRecoveryError::Io { path, source }
     };
     let exchanged = renameat_with(CWD, new, CWD, data_dir, RenameFlags::EXCHANGE);
     exchanged.map_err(|error| failed(data_dir)(error.into()))?;
-    move_spaces(new, data_dir)?;
+    move_spaces(new, data_dir).map_err(failed(new))?;
     let old_directory = beside(data_dir, &format!("forked-{}", own.incarnation));
     fs::rename(new, &old_directory).map_err(failed(&old_directory))?;
     sync_parent(data_dir).map_err(failed(data_dir))?;
@@ -84,12 +107,16 @@ fn space_folders(directory: &Path) -> [PathBuf; 2] {
     SPACE_FOLDERS.map(|folder| directory.join(folder))
 }
 
+fn has_spaces(directory: &Path) -> bool {
+    space_folders(directory).iter().any(|path| path.exists())
+}
+
 /// Returns the other spaces to the data directory, because they have histories of their own. It replaces no data.
-fn move_spaces(old: &Path, data_dir: &Path) -> Result<(), ForkRecoveryError> {
+fn move_spaces(old: &Path, data_dir: &Path) -> io::Result<()> {
     for (from, to) in space_folders(old).into_iter().zip(space_folders(data_dir)) {
         if from.exists() {
-            let moved = fs::rename(&from, &to).and_then(|()| sync_parent(&to));
-            moved.map_err(|source| ForkRecoveryError::Io { path: from, source })?;
+            fs::rename(&from, &to)?;
+            sync_parent(&to)?;
         }
     }
     Ok(())
@@ -97,6 +124,8 @@ fn move_spaces(old: &Path, data_dir: &Path) -> Result<(), ForkRecoveryError> {
 
 #[cfg(test)]
 mod tests {
+    use tombolo_storage::ReauthoredWriter;
+
     use super::*;
 
     #[test]
@@ -130,6 +159,20 @@ mod tests {
         fs::create_dir_all(old.join("spaces/3")).unwrap();
         move_spaces(&old, &data_dir).unwrap_err();
         assert!(data_dir.join("spaces/1").exists() && old.join("spaces/3").exists());
+    }
+
+    #[test]
+    fn only_a_recovered_directory_takes_the_spaces_beside_it_at_a_start() {
+        let folder = tempfile::tempdir().unwrap();
+        let data_dir = folder.path().join("data");
+        fs::create_dir_all(folder.path().join("data.anew/spaces/1")).unwrap();
+        let disk = RealDisk::open(&data_dir).unwrap();
+        finish_swap(&data_dir, &disk).unwrap();
+        assert!(!data_dir.join("spaces").exists());
+
+        ReauthoredWriter::create(&disk).unwrap().end(&disk).unwrap();
+        finish_swap(&data_dir, &disk).unwrap();
+        assert!(data_dir.join("spaces/1").exists());
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The replay applies the changes that fork recovery saved and no peer will send.
 //!
 //! It hands the intake one batch at a time, as a peer would, and repeats it every second until it is applied.
-//! At the end it deletes the file.
+//! At the end it deletes the file. Until then the region reports that its recovery is pending.
 //!
 //! A rewritten change waits here until its dependencies are applied, and is then made to depend on everything
 //! applied. Its author had not seen the tombstones that the members have collected meanwhile, so every region
@@ -48,6 +48,7 @@ impl ForkReplay {
     pub(crate) async fn run(mut self, mut file: ReauthoredReader) {
         match self.replay(&mut file).await {
             Ok(true) => {
+                self.transfer.end_recovery();
                 tracing::info!(
                     "fork recovery finished; the writes made after the fork are applied again"
                 );

@@ -2,7 +2,7 @@
 //!
 //! Beside them, the new disk gets only the paused links and the access tokens. Any other file describes the old history.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, RegionId, ReplicaId};
@@ -51,6 +51,8 @@ pub struct Rewritten {
     pub recovered: Vec<(Dot, ItemKey)>,
     /// The writes that stay behind.
     pub left_over: Vec<LeftOver>,
+    /// The recovered items with an attachment that no change had room for.
+    pub without_attachments: BTreeSet<ItemKey>,
 }
 
 impl Rewritten {
@@ -96,6 +98,7 @@ impl ForkedDisk {
             carried: 0,
             recovered: Vec::new(),
             left_over: Vec::new(),
+            without_attachments: BTreeSet::new(),
         };
         self.save_changes(new, &view, &mut result)?;
         PausedLinks::read(&**disk)?.write(new)?;
@@ -145,6 +148,7 @@ impl ForkedDisk {
             Ok(())
         })?;
         writer.end(new)?;
+        result.without_attachments = attachments.incomplete_items();
 
         let Some(mut earlier) = ReauthoredReader::open(&*self.disk)? else { return Ok(()) };
         while let Some(batch) = earlier.read_batch()? {

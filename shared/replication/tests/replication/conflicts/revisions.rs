@@ -216,6 +216,8 @@ fn a_reauthored_edit_brings_the_bytes_that_the_peers_have_collected() {
             embedder.embed(change, |item| Ok::<_, ()>(pair.a.states.get(item).cloned())).unwrap();
         }
         assert_eq!(changes.each_ref().map(|change| bytes(change) > 20_000), are_large);
+        let is_carried = are_large.contains(&true);
+        assert_eq!(embedder.incomplete_items().contains(&pair.item), !is_carried);
     }
     for change in &changes {
         pair.b.apply(change);
