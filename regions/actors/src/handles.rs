@@ -20,7 +20,7 @@ pub use self::data::Data;
 pub use self::feed::{ConsumerPermit, Feed};
 pub use self::health::Health;
 pub use self::maintenance::Maintenance;
-pub use self::peers::{Peers, Routed, WaitPermit};
+pub use self::peers::{ClaimRound, Peers, Routed, WaitPermit};
 use crate::boot::actors::Actors;
 use crate::boot::process::Process;
 use crate::status::metrics::RegionMetrics;

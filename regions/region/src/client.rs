@@ -88,6 +88,8 @@ pub struct ClientContext {
     pub is_decided_globally: bool,
     /// The quorums of the request, if they do not overlap.
     pub weak_quorum: Option<Quorum>,
+    /// True if the request is a global claim in a table that merges the value of a losing claim.
+    pub is_merging_claim: bool,
     /// The region that answered, if it was another one.
     pub served_by: Option<RegionId>,
     /// The times of a write's steps, if this region made it.
@@ -111,6 +113,7 @@ impl ClientContext {
             lost: BTreeMap::new(),
             is_decided_globally: false,
             weak_quorum: None,
+            is_merging_claim: false,
             served_by: None,
             times: None,
             lost_seqs: BTreeMap::new(),

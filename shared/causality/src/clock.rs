@@ -90,14 +90,6 @@ impl HybridTimestamp {
         Self::from_bits(self.time)
     }
 
-    /// Returns the first stamp from this one on whose counter ends in the low byte of its claim's term. So
-    /// claims of nearby terms differ in time, even if their leaders' clocks agree.
-    #[must_use]
-    pub const fn marked_by_term(self) -> Self {
-        let gap = (self.epoch.claim as u64).wrapping_sub(self.time) & 0xff;
-        Self { time: self.time.saturating_add(gap), ..self }
-    }
-
     /// Returns the next stamp, saturating at the largest time. A full counter carries into the milliseconds.
     const fn next(self) -> Self {
         Self { time: self.time.saturating_add(1), ..self }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_causality::{CollectFew as _, Dot, HybridTimestamp, ReplicaId, VersionVector};
+use tombolo_causality::{CollectFew as _, Dot, Epoch, HybridTimestamp, ReplicaId, VersionVector};
 
 use crate::{
     CellDelta, CellDeltas, ConflictDecisions, Content, Crdt, DataType, DeltaBody, Fields, Outcome,
@@ -19,6 +19,8 @@ pub struct Delta {
     pub ctx: Vec<Dot>,
     /// The effect, by data type.
     pub body: DeltaBody,
+    /// The term of the global claim whose rank the write keeps, or 0. See [`Self::stamp`].
+    pub claim_term: u32,
     /// The decisions about lost writes, if the delta settles a conflict.
     pub decisions: Option<Box<ConflictDecisions>>,
     /// The deadline of the write, if it expires.
@@ -64,7 +66,12 @@ impl Delta {
 
     /// Creates a delta that settles no conflict.
     pub fn new(ctx: Vec<Dot>, body: DeltaBody) -> Self {
-        Self { ctx, body, decisions: None, deadline: None }
+        Self { ctx, body, claim_term: 0, decisions: None, deadline: None }
+    }
+
+    /// Returns the stamp of the write, given that of its change. The two differ only in the claim term.
+    pub fn stamp(&self, of_change: HybridTimestamp) -> HybridTimestamp {
+        of_change.in_epoch(Epoch { claim: self.claim_term, ..of_change.epoch() })
     }
 
     /// Marks the write `dot` as replaced, in the item or at a path.

@@ -5,11 +5,12 @@
 //!
 //! From protocol 5 on it uses version 7, which adds nothing. Release 0.3.0 ignores the recorded protocol but refuses
 //! that version, so it opens no state and no backup that may hold later formats. Version 8 adds the spaces, and
-//! version 9 the records of starts and losses.
+//! version 9 the records of starts, losses and claim terms.
 
 use tombolo_causality::ReplicaId;
 use tombolo_replication::{AgreedHorizon, Catalog, ExpiryTimes, LossRecords};
 
+use crate::claim_term::{ClaimTermV1, add_claim_terms, encode_claim_terms};
 use crate::definition::{TableV1, decode_table, encode_table};
 use crate::envelope::{append, decode_exact, strip_version, take};
 use crate::function::{FunctionV1, decode_function, encode_function};
@@ -36,7 +37,7 @@ const WITH_FUNCTIONS: u8 = 6;
 const WITH_PROTOCOL_5: u8 = 7;
 /// The version that appends the spaces to version 7.
 const WITH_SPACES: u8 = 8;
-/// The version that appends the records of starts and losses to version 8.
+/// The version that appends the records of starts, losses and claim terms to version 8.
 const WITH_STARTS: u8 = 9;
 const WHAT: &str = "catalog";
 
@@ -68,6 +69,7 @@ pub fn encode_catalog(catalog: &Catalog) -> Result<Vec<u8>, EncodeError> {
     let horizon = horizon.transpose()?;
     let starts = encode_starts(catalog.starts(), &mut replicas)?;
     let losses = encode_losses(catalog.losses(), &mut replicas)?;
+    let claim_terms = encode_claim_terms(catalog, &mut replicas)?;
     let tables = (replicas.into_replicas(), tables);
     if let Some(version) = written_version(catalog) {
         let ExpiryTimes { announced_ms, expired_ms } = catalog.expiry_times();
@@ -80,7 +82,7 @@ pub fn encode_catalog(catalog: &Catalog) -> Result<Vec<u8>, EncodeError> {
             WITH_STARTS => append(
                 WHAT,
                 out,
-                &(v4, announced_ms, expired_ms, functions, spaces, starts, losses),
+                &(v4, announced_ms, expired_ms, functions, spaces, starts, losses, claim_terms),
             ),
             _ => append(WHAT, out, &(v4, announced_ms, expired_ms, functions)),
         };
@@ -99,7 +101,10 @@ fn written_version(catalog: &Catalog) -> Option<u8> {
 
 /// Returns the lowest version that holds `catalog`, if that is 4 or later.
 fn recent_version(catalog: &Catalog) -> Option<u8> {
-    if !catalog.starts().is_empty() || *catalog.losses() != LossRecords::default() {
+    if !catalog.starts().is_empty()
+        || *catalog.losses() != LossRecords::default()
+        || !catalog.claim_terms().is_empty()
+    {
         return Some(WITH_STARTS);
     }
     if !catalog.space_records().is_empty() {
@@ -152,15 +157,23 @@ pub fn decode_catalog(bytes: &[u8]) -> Result<Catalog, DecodeError> {
         WITH_FUNCTIONS..=WITH_STARTS => {
             let ((version_4, announced_ms, expired_ms), rest) = take(WHAT, rest)?;
             let (functions, rest) = take::<Vec<(WireDot, FunctionV1<'_>)>>(WHAT, rest)?;
-            let (spaces, starts, losses): (_, Vec<StartV1>, LossesV1) = match version {
+            let (spaces, starts, losses, claim_terms): (
+                _,
+                Vec<StartV1>,
+                LossesV1,
+                Vec<ClaimTermV1>,
+            ) = match version {
                 WITH_STARTS => decode_exact(WHAT, rest)?,
-                WITH_SPACES => (decode_exact(WHAT, rest)?, Vec::new(), LossesV1::default()),
+                WITH_SPACES => {
+                    (decode_exact(WHAT, rest)?, Vec::new(), LossesV1::default(), Vec::new())
+                }
                 _ => decode_exact(WHAT, rest).map(|()| Default::default())?,
             };
             catalog = catalog.with_losses(decode_losses(&losses, replicas)?);
             for record in decode_starts(&starts, replicas)?.as_slice() {
                 catalog.record_start(*record);
             }
+            add_claim_terms(&mut catalog, &claim_terms, replicas)?;
             add_spaces(&mut catalog, spaces, replicas)?;
             times = ExpiryTimes { announced_ms, expired_ms };
             ascending("functions", functions.iter().map(|(_, (name, ..))| name))?;

@@ -112,6 +112,7 @@ fn check(change: &Change) -> Result<(), FormatViolation> {
             require("cut", !horizon.is_empty() && times.expired_ms <= times.announced_ms)
         }
         Body::Upgrade(protocol) => require("protocol", *protocol >= Gate::FIRST_RECORDED),
+        Body::ClaimTerm(term) => require("claim term", *term > 0),
         Body::Install(function) => require("function", function.installed_by == change.dot),
         Body::Drop(_)
         | Body::DeleteFunction(_)

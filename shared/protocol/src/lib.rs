@@ -14,6 +14,7 @@ mod base_vector;
 mod borrow;
 mod catalog;
 mod change;
+mod claim_term;
 mod conflict_cursor;
 mod cursor;
 mod deadline;

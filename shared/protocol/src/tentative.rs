@@ -66,6 +66,8 @@ fn decode_writes(bytes: &[u8]) -> Result<Vec<Arc<TentativeWrite>>, DecodeError> 
         let delta = Delta {
             ctx: replicas.dots(&wire.ctx)?,
             body,
+            // The write's own stamp has its rank.
+            claim_term: 0,
             deadline,
             decisions: decisions.transpose()?.map(Box::new),
         };

@@ -39,6 +39,7 @@ pub(crate) mod body_kind {
     pub(crate) const TENTATIVE_ITEMS: u8 = 20;
     pub(crate) const START: u8 = 21;
     pub(crate) const LOSS: u8 = 22;
+    pub(crate) const CLAIM_TERM: u8 = 23;
 }
 
 /// A change. The author is replica 0. [`ChangeDecoder`](crate::ChangeDecoder) reads the fields in this order.

@@ -1,7 +1,9 @@
 //! The catalog holds the cluster's totally ordered metadata: tables, functions, members, spaces, the collection
-//! horizon and the protocol that all regions read. It also holds the records of starts and losses, which need no order.
+//! horizon, the terms of claims and the protocol that all regions read. It also holds the records of starts and losses,
+//! which need no order.
 
 mod aliases;
+mod claim_terms;
 mod functions;
 mod losses;
 mod spaces;
@@ -13,6 +15,7 @@ use tombolo_causality::{CollectFew as _, Dot, VersionVector};
 
 use tombolo_datatypes::Horizon;
 
+pub use self::claim_terms::ClaimTerm;
 use crate::{
     AgreedHorizon, Consistency, ExpiryTimes, LossRecords, Membership, StartRecord, StartRecords,
     Streams, TableDefinition, TableId, TableName,
@@ -31,6 +34,7 @@ pub struct Catalog {
     spaces: spaces::RecordedSpaces,
     collected: Option<Arc<AgreedHorizon>>,
     protocol: u8,
+    claim_terms: Vec<ClaimTerm>,
     starts: StartRecords,
     losses: LossRecords,
 }
@@ -157,6 +161,9 @@ impl Catalog {
     pub fn joined(&self, seen: &Streams, other: &Self, other_seen: &Streams) -> Self {
         let mut joined = Self { collected: self.collected.clone(), ..Self::default() };
         joined.protocol = self.protocol.max(other.protocol);
+        for record in self.claim_terms.iter().chain(&other.claim_terms) {
+            joined.record_claim_term(*record);
+        }
         joined.starts = self.starts.clone();
         joined.starts.join(&other.starts);
         joined.losses = self.losses.clone();

@@ -94,6 +94,8 @@ pub enum Body {
     Collect(VersionVector, crate::ExpiryTimes),
     /// Records that all members and witnesses read this protocol.
     Upgrade(u8),
+    /// Records that the Raft leader whose stream this is decides global claims in this [term](crate::ClaimTerm).
+    ClaimTerm(u32),
     /// Records a [start](crate::StartRecord) of the author. It precedes every other change of that start.
     Start {
         /// The start's id.

@@ -194,6 +194,7 @@ impl Membership {
 pub(crate) fn delta_protocol_min(delta: &Delta) -> u8 {
     (delta.body.data_type().protocol_min())
         .max(needs(Ttl::PROTOCOL_MIN, delta.deadline.is_some()))
+        .max(needs(crate::ClaimTerm::PROTOCOL_MIN, delta.claim_term > 0))
         .max(needs(Delta::EXPIRY_PROTOCOL_MIN, delta.is_expiry()))
         .max(needs(ItemLimits::CLEARING_PROTOCOL_MIN, delta.clears_leaves()))
         .max(needs(Delta::STREAM_PROTOCOL_MIN, delta.writes_stream()))
@@ -219,6 +220,7 @@ impl Body {
             Self::Members(members) => members.protocol_min(),
             Self::Spaces(_) => crate::space::Spaces::PROTOCOL_MIN,
             Self::Upgrade(_) => Gate::FIRST_RECORDED,
+            Self::ClaimTerm(_) => crate::ClaimTerm::PROTOCOL_MIN,
             Self::Start { .. } => crate::StartRecord::PROTOCOL_MIN,
             Self::Loss(_) => crate::Loss::PROTOCOL_MIN,
             Self::Announce(_) => 4,

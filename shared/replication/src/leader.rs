@@ -37,6 +37,7 @@ use tombolo_resolvers::WriteId;
 
 pub use self::applier::Applier;
 pub use self::batch::{BatchEntries, SubBatch};
+pub use self::claim::{before_rewrite, is_rewrite_of};
 pub use self::conflict_limits::ExpiredConflicts;
 pub use self::decision::{
     AppliedChange, ApplyError, Condition, Decided, DecidedItem, Effect, ItemCommand, PerItem,

@@ -60,7 +60,7 @@ pub mod tentative;
 pub mod text_compaction;
 mod timeline;
 
-pub use catalog::Catalog;
+pub use catalog::{Catalog, ClaimTerm};
 pub use chain::{HashStep, RunningHash, StreamPosition, Streams};
 pub use change::{Body, Change, ItemDelta, SealedChange, SpanContext};
 pub use collection::{AgreedHorizon, ExpiryTimes};

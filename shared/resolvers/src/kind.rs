@@ -109,6 +109,19 @@ impl ResolverKind {
         matches!(self, Self::Siblings | Self::Custom)
     }
 
+    /// True if a losing global claim merges into the value of a `data_type`, instead of losing whole.
+    pub fn merges_claims(self, data_type: DataType) -> bool {
+        match data_type {
+            DataType::Register => !matches!(self, Self::LastWriteWins | Self::FirstWriteWins),
+            DataType::Counter | DataType::Set | DataType::Flag => true,
+            DataType::Document
+            | DataType::BoundedCounter
+            | DataType::Revisions
+            | DataType::Redis
+            | DataType::Text => false,
+        }
+    }
+
     /// True if a table in use can take a function. These resolvers all keep the same state for the same changes.
     pub fn takes_function(self) -> bool {
         matches!(self, Self::LastWriteWins | Self::Siblings | Self::Custom)

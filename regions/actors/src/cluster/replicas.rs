@@ -9,6 +9,7 @@ mod fitness;
 mod followers;
 mod joining;
 mod probes;
+mod rivals;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};

@@ -85,7 +85,7 @@ pub enum RequestError {
     /// A read quorum was not met. Nothing was done.
     #[error("quorum not reached: {0}")]
     QuorumUnavailable(Shortfall),
-    /// No majority can decide a global claim. Nothing was done.
+    /// A region that a global claim needs does not answer. Nothing was done.
     #[error("cannot check `scope=global`: {0}")]
     ClaimUndecided(String),
     /// Every region has answered, and a bounded counter has too little. Nothing was done.

@@ -4,6 +4,7 @@
 //! Published views and acknowledgements wake it. Requests over the configured limit are refused before
 //! anything is done.
 
+mod claims;
 mod holders;
 mod losses;
 mod staleness;
@@ -20,6 +21,7 @@ use tombolo_replication::read_router::{
 };
 use tombolo_storage::View;
 
+pub use self::claims::ClaimRound;
 use self::staleness::HomeEvidence;
 use crate::boot::actors::Actors;
 use crate::cluster::replicas::Replicas;

@@ -242,7 +242,7 @@ impl LeaderActor {
         prefetched: &Prefetched,
     ) -> Result<States, SubmitError> {
         self.check_admission()?;
-        if self.machine.is_fenced(command) {
+        if self.machine.is_fenced(command) || self.machine.is_claim_fenced(command) {
             return Err(SubmitError::NotHome);
         }
         if let Some(point) = command.commit_point {

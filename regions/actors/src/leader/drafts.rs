@@ -39,9 +39,10 @@ impl Handler<DraftChange> for LeaderActor {
     fn handle(&mut self, message: DraftChange, _: &mut Self::Context) {
         let DraftChange { command, stream, frontier, reply } = message;
         let error = match command {
-            CatalogCommand::Table(_) | CatalogCommand::Function(_) | CatalogCommand::Reigns(_) => {
-                self.admission_error()
-            }
+            CatalogCommand::Table(_)
+            | CatalogCommand::Function(_)
+            | CatalogCommand::Reigns(_)
+            | CatalogCommand::ClaimTerm(_) => self.admission_error(),
             // A region whose writes are stopped must still be able to remove a member.
             CatalogCommand::Members(_)
             | CatalogCommand::Space(_)

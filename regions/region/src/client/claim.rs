@@ -1,17 +1,19 @@
 //! Two regions of a table without a home may both create an item, such as a user name. A global claim lets only one.
 //!
-//! The consensus leader decides it: it reads the item from a majority, writes it to a majority, and confirms
-//! its term again. So the leader of any later term finds the claim. The term is part of the claim's stamp.
-//! A leader that finds a claim of an earlier term rewrites it in its own before it answers, so every claim
-//! that it did not find loses.
+//! The consensus leader decides it in a [round](ClaimRound): it reads the item from a majority, writes it to a
+//! majority, and confirms its term again. So the leader of any later term finds the claim. A refusal writes nothing.
+
+use std::sync::Arc;
 
 use tokio::time::{Instant, sleep};
 use tombolo_actors::host::reads::read_item;
-use tombolo_actors::{RETRY, RequestError, SubmitError};
+use tombolo_actors::{ClaimRound, RETRY, RequestError, SubmitError, WriteAnswer};
 use tombolo_agreement::Leadership;
 use tombolo_datatypes::ItemState;
 use tombolo_replication::idempotency::LedgerRecord;
-use tombolo_replication::leader::{Condition, WriteCommand, WriteRefusal};
+use tombolo_replication::leader::{
+    Condition, WriteCommand, WriteRefusal, before_rewrite, is_rewrite_of,
+};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::{ItemKey, majority};
 
@@ -24,6 +26,15 @@ pub(super) const ONLY_SINGLE: &str =
 const ONLY_CREATION: &str =
     "without a leader_follower table, `scope=global` supports only `If-None-Match: *`";
 const NO_MAJORITY: &str = "a majority of the regions is unreachable";
+const KEEPS_CHANGING: &str = "other writes keep changing the item";
+
+/// The leader's decision about a claim, which no other region has confirmed yet.
+struct Decision {
+    /// The new or the repeated write, or `None` if the key is taken.
+    answer: Option<WriteAnswer>,
+    before: Option<Arc<ItemState>>,
+    after: Option<Arc<ItemState>>,
+}
 
 impl ClientCall<'_> {
     /// Forwards a claim to the consensus leader, or decides it if that is this region.
@@ -36,6 +47,8 @@ impl ClientCall<'_> {
             return Err(RequestError::Unsupported(ONLY_CREATION));
         }
         let item = claimed.item.clone();
+        let table = self.table(item.table)?;
+        self.context.is_merging_claim = table.shape.resolver.merges_claims(table.shape.data_type);
         let deadline = Instant::now() + self.guarantees.timeout;
         let _permit = self.wait_permit()?;
         let catalog_order = self.region.cluster().catalog_order();
@@ -45,10 +58,15 @@ impl ClientCall<'_> {
             let mut cause = NO_MAJORITY.to_owned();
             match catalog_order.leadership() {
                 Some(leadership) if leadership.leader == self.region.name() => {
-                    return match self.decide_claim(item, command, leadership, deadline).await {
-                        Err(RequestError::Submit(SubmitError::NotHome)) => Ok(Routing::Rerouted),
-                        decided => decided.map(Routing::Here),
-                    };
+                    let peers = self.region.peers();
+                    if let Some(round) = peers.begin_claim(&item, leadership, deadline).await? {
+                        return match self.decide_claim(&item, &command, round, deadline).await {
+                            Err(RequestError::Submit(SubmitError::NotHome)) => {
+                                Ok(Routing::Rerouted)
+                            }
+                            decided => decided.map(Routing::Here),
+                        };
+                    }
                 }
                 _ if self.context.hop == Hop::Forwarded => {
                     return Ok(Routing::Elsewhere(misdirected(self.region.name())));
@@ -76,9 +94,9 @@ impl ClientCall<'_> {
     /// Decides a claim in the region that leads the consensus.
     async fn decide_claim(
         &mut self,
-        item: ItemKey,
-        command: WriteCommand,
-        leadership: Leadership,
+        item: &ItemKey,
+        command: &WriteCommand,
+        mut round: ClaimRound<'_>,
         deadline: Instant,
     ) -> Result<ConfirmedWrite, RequestError> {
         let majority = majority(self.members());
@@ -86,76 +104,89 @@ impl ClientCall<'_> {
         let read = self.read_quorum(Some(item.clone()), majority, deadline).await;
         read.map_err(|error| RequestError::ClaimUndecided(error.to_string()))?;
         self.context.is_decided_globally = true;
-        let steps = ClaimSteps::begin(self.region, &item);
-        let peers = self.region.peers();
-        let is_idempotent = command.request.is_some();
-        let before = read_item(&self.region.data().view(), &item).await?;
-        let submitted = self.submit(WriteCommand { claim: leadership.term, ..command }).await;
-        let view = self.region.data().view();
-        let state = read_item(&view, &item).await?;
-        let is_open =
-            state.as_deref().is_some_and(|state| view.catalog().open_claim(state).is_some());
-        let mut changes = state.as_deref().map(|state| state.context().clone()).unwrap_or_default();
-        let answer = match submitted {
-            Ok(answer) => answer,
+        let steps = ClaimSteps::begin(self.region, item);
+        let Decision { answer, before, after } =
+            self.submit_claim(item, command, &mut round, deadline).await?;
+        let mut changes = after.as_deref().map(|state| state.context().clone()).unwrap_or_default();
+        let Some(answer) = answer else {
             // The claim that refuses this one must stand for good.
-            Err(RequestError::Submit(SubmitError::Refused(WriteRefusal::VersionMismatch)))
-                if is_open =>
-            {
-                let confirmed = peers.confirm_claim(&changes, majority, leadership, deadline).await;
+            let open = after.and_then(|it| self.region.data().view().catalog().open_claim(&it));
+            if open.is_some() {
+                let confirmed = round.confirm(&changes, majority).await;
                 confirmed
                     .map_err(|shortfall| RequestError::ClaimUndecided(shortfall.to_string()))?;
-                return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
             }
-            Err(error) => return Err(error),
+            return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
         };
         changes.learn(answer.dot);
-        let confirmed = peers.confirm_claim(&changes, w, leadership, deadline).await;
-        let holders = confirmed.map_err(|shortfall| {
+        let holders = round.confirm(&changes, w).await.map_err(|shortfall| {
             self.region.metrics().concerns_unmet.inc();
+            let is_idempotent = command.request.is_some();
             RequestError::ConcernUnmet { shortfall, is_leaderless: true, is_idempotent }
         })?;
-        if let Some(state) = &state {
-            steps.finish(self, state, leadership, deadline).await;
-        }
-        if let Some((_, record)) = answer.repetition()
-            && let Some(after) = &state
-            && self.has_lost(record, without_rewrite(before.as_deref(), after)).await?
-        {
-            return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
+        if let Some(after) = &after {
+            steps.finish(self, after, &round, deadline).await;
+            if let Some((_, record)) = answer.repetition()
+                && self.has_lost(record, before_rewrite(before.as_deref(), after)).await?
+            {
+                return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
+            }
         }
         Ok(ConfirmedWrite { answer, holders: Some(holders) })
     }
 
-    /// Returns true unless the recorded claim is the item's latest, or no later term has written the item.
+    /// Submits the claim, and again if a write that arrives meanwhile puts the answer in doubt.
+    async fn submit_claim(
+        &mut self,
+        item: &ItemKey,
+        command: &WriteCommand,
+        round: &mut ClaimRound<'_>,
+        deadline: Instant,
+    ) -> Result<Decision, RequestError> {
+        loop {
+            let before = round.prepare().await?;
+            let claim = WriteCommand { claim: round.term(), ..command.clone() };
+            let answer = match self.submit(claim).await {
+                Err(RequestError::Submit(SubmitError::Refused(WriteRefusal::VersionMismatch))) => {
+                    None
+                }
+                submitted => Some(submitted?),
+            };
+            let after = read_item(&self.region.data().view(), item).await?;
+            let has_changed = |state: &&ItemState| {
+                before.as_ref().is_none_or(|before| before.context() != state.context())
+            };
+            let is_in_doubt = |state: &ItemState| match &answer {
+                Some(answer) => answer.repetition().is_some() && round.may_have_rival(state),
+                None => !round.is_taken(state) || round.may_have_rival(state),
+            };
+            if !after.as_deref().filter(has_changed).is_some_and(is_in_doubt) {
+                return Ok(Decision { answer, before, after });
+            }
+            if Instant::now() >= deadline {
+                return Err(RequestError::ClaimUndecided(KEEPS_CHANGING.to_owned()));
+            }
+        }
+    }
+
+    /// Returns true if a later term than that of the recorded claim has claimed the item.
     async fn has_lost(
         &self,
         record: &LedgerRecord,
         state: &ItemState,
     ) -> Result<bool, RequestError> {
-        if let Some((latest, _)) = state.latest_write()
-            && latest.stamp.time() == record.stamp
-        {
-            // A rewrite replaces its claim. One that is still beside the latest write only shares its time.
-            let is_beside = state.write_ids().iter().any(|write| write.dot == record.dot);
-            return Ok(is_beside && latest.dot != record.dot);
+        let is_latest = state.latest_write().is_some_and(|(latest, _)| latest.dot == record.dot);
+        if is_latest || is_rewrite_of(record, state) {
+            return Ok(false);
         }
         let Some(latest) = state.latest_stamp() else { return Ok(false) };
-        match self.region.cluster().homes().epoch_of(record.dot).await? {
-            Some(epoch) => Ok(epoch < latest.epoch()),
-            // Without the journal, a claim has lost if it is still beside the latest write.
-            None => Ok(state.write_ids().iter().any(|write| write.stamp.time() == record.stamp)),
+        if let Some(epoch) = self.region.cluster().homes().epoch_of(record.dot).await? {
+            return Ok(epoch < latest.epoch());
         }
-    }
-}
-
-/// Returns the state `before` a call if that has only rewritten the claim, and otherwise the state `after` it.
-///
-/// A rewrite keeps the claim's time and raises its term, which says nothing about who has won.
-fn without_rewrite<'a>(before: Option<&'a ItemState>, after: &'a ItemState) -> &'a ItemState {
-    let time = |state: &ItemState| state.latest_write().map(|(latest, _)| latest.stamp.time());
-    match before {
-        Some(before) if time(before) == time(after) => before,
-        _ => after,
+        // Without the journal, a claim has lost if it is still beside the latest write, or that has another leader's term.
+        let is_beside = state.write_ids().iter().any(|write| write.stamp.time() == record.stamp);
+        let view = self.region.data().view();
+        let has_led = view.catalog().has_led(record.dot.replica, latest.epoch().claim);
+        Ok(is_beside || has_led == Some(false))
     }
 }

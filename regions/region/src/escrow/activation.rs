@@ -3,7 +3,7 @@
 //! The call that creates the counter does that. The balancer makes up for a call that failed on the way.
 
 use tokio::time::Instant;
-use tombolo_actors::{RequestError, SubmitError};
+use tombolo_actors::{ClaimRound, RequestError, SubmitError};
 use tombolo_agreement::Leadership;
 use tombolo_causality::Dot;
 use tombolo_datatypes::{ItemState, Operation, Transfer};
@@ -14,16 +14,15 @@ use super::Escrow;
 
 impl Escrow {
     /// Activates the counter in `state`, if it needs that. A majority must hold `state`, and have confirmed
-    /// `leadership` since.
+    /// the `round` since.
     pub(crate) async fn activate_counter(
         &self,
         item: &ItemKey,
         state: &ItemState,
-        leadership: Leadership,
+        round: &ClaimRound<'_>,
     ) -> Result<Option<Dot>, SubmitError> {
         // A deletion may have uncovered a claim of an earlier term, which a rival can still outrank.
-        let open = self.actors.data().view().catalog().open_claim(state);
-        let stands = open.is_none_or(|claim| claim.stamp.epoch().claim == leadership.term);
+        let stands = !round.may_have_rival(state);
         let Some(stock) = state.stock().filter(|stock| stands && !stock.is_active()) else {
             return Ok(None);
         };
@@ -41,20 +40,33 @@ impl Escrow {
     ) -> Result<(), RequestError> {
         let majority = majority(self.actors.cluster().members().members().len());
         let peers = self.actors.peers();
+        let begun = peers.begin_claim(item, leadership, deadline).await?;
+        let mut round = begun.ok_or(SubmitError::NotHome)?;
         let read = peers.replicas().read_quorum(Some(item.clone()), majority, deadline, deadline);
         read.await.map_err(RequestError::QuorumUnavailable)?;
-        // The leader rewrites the open claim, and then refuses this command.
+        if !self.actors.data().view().catalog().records_claim_terms() {
+            self.request_rewrite(item, &round).await?;
+        }
+        let Some(state) = round.prepare().await? else { return Ok(()) };
+        let confirmed = round.confirm(state.context(), majority).await;
+        confirmed.map_err(RequestError::QuorumUnavailable)?;
+        self.activate_counter(item, &state, &round).await?;
+        Ok(())
+    }
+
+    /// Submits a rival claim, which the leader refuses after it has
+    /// [rewritten](tombolo_replication::leader::Leader::rewrite_claim) the open one.
+    async fn request_rewrite(
+        &self,
+        item: &ItemKey,
+        round: &ClaimRound<'_>,
+    ) -> Result<(), SubmitError> {
         let rival = ItemCommand::new(item.clone(), Operation::Increment(0));
         let rival = ItemCommand { condition: Some(Condition::Absent), ..rival };
-        let claim = WriteCommand { claim: leadership.term, ..rival.into() };
+        let claim = WriteCommand { claim: round.term(), ..rival.into() };
         match self.actors.data().submit(claim).await {
-            Err(SubmitError::Refused(WriteRefusal::VersionMismatch)) => {}
-            other => return other.map(drop).map_err(RequestError::from),
+            Err(SubmitError::Refused(WriteRefusal::VersionMismatch)) => Ok(()),
+            other => other.map(drop),
         }
-        let Some(state) = self.actors.data().view().get(item)? else { return Ok(()) };
-        let confirmed = peers.confirm_claim(state.context(), majority, leadership, deadline);
-        confirmed.await.map_err(RequestError::QuorumUnavailable)?;
-        self.activate_counter(item, &state, leadership).await?;
-        Ok(())
     }
 }

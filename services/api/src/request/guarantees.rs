@@ -14,6 +14,9 @@ use crate::request::query::Query;
 
 pub(crate) static WARNING: HeaderName = HeaderName::from_static("tombolo-warning");
 
+const MERGING_CLAIM: &str = "this table merges values: a claim that got no answer may show in the item; \
+    claim in a last_write_wins or first_write_wins table";
+
 /// The longest waits that a request can ask for.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct WaitLimits {
@@ -101,13 +104,17 @@ pub(crate) fn warning(Quorum { n, w, r, .. }: Quorum) -> String {
     format!("W + R <= N ({w} + {r} <= {n}): a read may be stale and miss an acknowledged write")
 }
 
-/// Adds the condition's scope and the quorum warning to a response.
+/// Adds the condition's scope and the warnings to a response.
 pub(crate) fn add_headers(reply: &mut HttpResponse, client: &ClientContext) {
     if client.is_decided_globally {
         widen_scope(reply);
     }
     if let Some(Ok(text)) = client.weak_quorum.map(warning).map(HeaderValue::try_from) {
         reply.headers_mut().insert(WARNING.clone(), text);
+    }
+    // A relayed answer has the warning already.
+    if client.is_merging_claim && !reply.headers().get_all(&WARNING).any(|it| it == MERGING_CLAIM) {
+        reply.headers_mut().append(WARNING.clone(), HeaderValue::from_static(MERGING_CLAIM));
     }
 }
 

@@ -144,6 +144,7 @@ fn catalog_effects(body: &Body) -> Result<Vec<(Option<TableId>, ExportedEffect)>
         Body::Items(_)
         | Body::Collect(..)
         | Body::Upgrade(_)
+        | Body::ClaimTerm(_)
         | Body::Start { .. }
         | Body::Loss(_)
         | Body::Announce(_)

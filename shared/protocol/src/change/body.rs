@@ -68,6 +68,7 @@ pub(super) fn encode(
             (body_kind::DELETE_FUNCTION, append("function", Vec::new(), &name.as_str())?)
         }
         Body::Upgrade(protocol) => (body_kind::UPGRADE, vec![*protocol]),
+        Body::ClaimTerm(term) => (body_kind::CLAIM_TERM, append("claim term", Vec::new(), term)?),
         Body::Loss(loss) => (body_kind::LOSS, append("loss", Vec::new(), &encode_loss(*loss))?),
         Body::Start { id, number } => {
             (body_kind::START, append("start", Vec::new(), &(id.0, number))?)
@@ -141,6 +142,7 @@ pub(super) fn decode(
             decode_function_name(decode_exact("function", bytes)?).map(Body::DeleteFunction)
         }
         body_kind::UPGRADE => Ok(Body::Upgrade(decode_exact("protocol", bytes)?)),
+        body_kind::CLAIM_TERM => decode_exact("claim term", bytes).map(Body::ClaimTerm),
         body_kind::LOSS => decode_loss(decode_exact("loss", bytes)?).map(Body::Loss),
         body_kind::START => {
             let (id, number) = decode_exact("start", bytes)?;

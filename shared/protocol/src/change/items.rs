@@ -1,7 +1,7 @@
 //! The body of most changes is a list of items, each with these fields in postcard's encoding:
 //!
 //! ```text
-//! table: dot │ key: text │ ctx: [dot] │ kind u8 │ delta: bytes │ decisions: option
+//! table: dot │ key: text │ ctx: [dot] │ kind u8 │ claim term, if the kind says so │ delta: bytes │ decisions: option
 //! ```
 //!
 //! Replicas get their indexes in another order: first those of all deltas, then those of each item's `ctx`, table and
@@ -17,6 +17,7 @@ use crate::deadline::{decode_delta, encode_delta};
 use crate::envelope::append;
 use crate::fields::{FieldReader, put_bytes, put_int};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
+use crate::rules::require;
 use crate::settled::{decode_decisions, encode_decisions};
 use crate::{DecodeError, EncodeError};
 
@@ -25,6 +26,8 @@ const WHAT: &str = "items";
 const ITEM_BYTES: usize = 32;
 const DOT_BYTES: usize = 12;
 const NO_DECISIONS: u8 = 0;
+/// The bit that a claim term sets in the kind of a delta.
+const WITH_CLAIM_TERM: u8 = 16;
 
 pub(super) fn encode_items<'a>(
     items: impl ExactSizeIterator<Item = (TableId, &'a Key, &'a Delta)> + Clone,
@@ -51,7 +54,12 @@ pub(super) fn encode_items<'a>(
         for dot in &ctx {
             put_dot(&mut out, *dot);
         }
-        out.push(*kind);
+        if delta.claim_term == 0 {
+            out.push(*kind);
+        } else {
+            out.push(*kind | WITH_CLAIM_TERM);
+            put_int(&mut out, delta.claim_term.into());
+        }
         put_bytes(&mut out, body);
         match &delta.decisions {
             None => out.push(NO_DECISIONS),
@@ -85,13 +93,18 @@ fn decode_item(
     let table = TableId(replicas.dot(fields.take()?)?);
     let key = decode_key(fields.take()?)?;
     let ctx = fields.list(|fields| replicas.dot(fields.take()?))?;
-    let kind = fields.take()?;
-    let (body, deadline) = decode_delta(kind, fields.take()?, replicas)?;
+    let kind: u8 = fields.take()?;
+    let mut claim_term = 0;
+    if kind & WITH_CLAIM_TERM != 0 {
+        claim_term = fields.take()?;
+        require("claim term", claim_term > 0)?;
+    }
+    let (body, deadline) = decode_delta(kind & !WITH_CLAIM_TERM, fields.take()?, replicas)?;
     let decisions = match fields.take()? {
         Some(decisions) => Some(Box::new(decode_decisions(&decisions, replicas)?)),
         None => None,
     };
-    Ok(ItemDelta { table, key, delta: Delta { ctx, body, decisions, deadline } })
+    Ok(ItemDelta { table, key, delta: Delta { ctx, body, claim_term, decisions, deadline } })
 }
 
 pub(super) fn decode_key(text: &str) -> Result<Key, DecodeError> {

@@ -54,6 +54,7 @@ impl LeftOverCause {
             Body::Items(_)
             | Body::Collect(..)
             | Body::Upgrade(_)
+            | Body::ClaimTerm(_)
             | Body::Announce(_)
             | Body::Start { .. }
             | Body::Loss(_)

@@ -9,8 +9,8 @@ use tombolo_resolvers::WriteId;
 use super::{AppliedChange, ApplyError};
 use crate::tentative::{self, Fate, TentativeItem, VoidWrite};
 use crate::{
-    AgreedHorizon, Body, Catalog, Change, Consistency, Exceptions, ItemDelta, ItemKey, LossRecord,
-    Membership, QuarantineReason, StartRecord, Streams, TableDefinition, TableId,
+    AgreedHorizon, Body, Catalog, Change, ClaimTerm, Consistency, Exceptions, ItemDelta, ItemKey,
+    LossRecord, Membership, QuarantineReason, StartRecord, Streams, TableDefinition, TableId,
 };
 
 /// A region's applied vector, clock, catalog and quarantine.
@@ -128,6 +128,9 @@ impl Applier {
                 self.collect(AgreedHorizon { horizon: horizon.clone(), by: dot, times: *times });
             }
             (None, Body::Upgrade(protocol)) => Arc::make_mut(&mut self.catalog).upgrade(*protocol),
+            (None, &Body::ClaimTerm(term)) => {
+                Arc::make_mut(&mut self.catalog).record_claim_term(ClaimTerm { term, dot });
+            }
             (None, Body::Start { id, number }) => {
                 self.record_start(StartRecord { dot, id: *id, number: *number });
             }
@@ -177,6 +180,7 @@ impl Applier {
             | Body::Members(_)
             | Body::Spaces(_)
             | Body::Upgrade(_)
+            | Body::ClaimTerm(_)
             | Body::Start { .. }
             | Body::Loss(_)
             | Body::Announce(_)
@@ -208,7 +212,7 @@ impl Applier {
         };
         let shape = &definition.shape;
         let item = ItemKey { table: *table, key: key.clone() };
-        let written = WriteId { dot, stamp: change.stamp };
+        let written = WriteId { dot, stamp: delta.stamp(change.stamp) };
         if let Some(TentativeItem { increment, .. }) = tentative {
             match self.catalog.fates(definition)(written) {
                 Fate::Tentative => {}

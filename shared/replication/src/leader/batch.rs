@@ -9,6 +9,7 @@ use std::sync::Arc;
 use tombolo_causality::Epoch;
 use tombolo_datatypes::{ItemState, OperationError};
 
+use super::item_write::Prepared;
 use super::write::PreparedEntry;
 use super::{
     Decided, DecidedItem, Effect, ItemCommand, Leader, PerItem, WriteCommand, WriteRefusal,
@@ -274,9 +275,9 @@ impl Leader {
                 _ => self.refused(batch, at, &OperationError::TooLarge { bytes_max }.into())?,
             };
             if let Some(prepared) = entry.prepared() {
-                // A change takes the highest epoch of its items. End the sub-batch where the epoch differs, so that
-                // other items do not inherit the epoch of a global claim.
-                let own = Some(self.epoch_of(&prepared.item, &prepared.state));
+                // A change takes the highest epoch that its items need. End the sub-batch where that differs, so that
+                // other items do not inherit it.
+                let own = Some(self.epoch_of(prepared, &batch.command));
                 if epoch.is_some() && epoch != own {
                     break;
                 }
@@ -322,9 +323,9 @@ impl Leader {
         self.unwritten(item, state, batch.command.clock_ms, effect).map(PreparedEntry::Unwritten)
     }
 
-    /// Returns the epoch that a write of `item` alone would have.
-    fn epoch_of(&self, item: &ItemKey, state: &ItemState) -> Epoch {
-        let reign = self.catalog().by_id(&item.table).map_or(0, |table| table.reign.epoch);
-        state.latest_stamp().unwrap_or_default().epoch().max(Epoch { reign, claim: 0 })
+    /// Returns the epoch of a change that has only this write.
+    fn epoch_of(&self, write: &Prepared, command: &WriteCommand) -> Epoch {
+        let reign = self.catalog().by_id(&write.item.table).map_or(0, |table| table.reign.epoch);
+        write.stamp_floor(command).unwrap_or_default().epoch().max(Epoch { reign, claim: 0 })
     }
 }

@@ -1,17 +1,20 @@
-//! A leader of the agreement rewrites the newest claim on an item in its own term.
+//! A claim's term ranks it above the claims of earlier terms, and above the plain writes that it has not seen.
 //!
-//! A claim of an earlier term may be granted or not, and a claim of a term in between may be on its way. The
-//! rewrite outranks both, as the accept phase of Paxos does. It keeps the time of the original stamp, which
-//! identifies the claim through any number of rewrites.
+//! Later writes of the item keep that rank. It must not pass to the other items of their change, so each delta
+//! carries the term of its own item. The catalog lists the [terms](ClaimTerm) in which leaders may claim.
+
+mod rewrite;
 
 use std::sync::Arc;
 
-use tombolo_causality::Epoch;
-use tombolo_datatypes::{Basis, ItemState, WriteId};
+use tombolo_causality::{Epoch, HybridTimestamp, ReplicaId};
+use tombolo_datatypes::{ItemState, WriteId};
 
-use super::{Leader, WriteRefusal};
+pub use self::rewrite::{before_rewrite, is_rewrite_of};
+use super::item_write::Prepared;
+use super::{Leader, WriteCommand};
 use crate::idempotency::{LedgerLookup, LedgerRecord};
-use crate::{Body, Catalog, Change, ItemDelta, ItemKey};
+use crate::{Catalog, ClaimTerm};
 
 impl Catalog {
     /// Returns the latest write of `state` if it is a claim, or follows one, and a rival may still arrive.
@@ -21,49 +24,70 @@ impl Catalog {
     }
 }
 
+impl Prepared {
+    /// Returns the stamp that the write's change must exceed, without a claim term that its delta carries.
+    pub(super) fn stamp_floor(&self, command: &WriteCommand) -> Option<HybridTimestamp> {
+        // An adjustment of a bounded counter competes with no write.
+        if command.claim == 0 && self.state.data_type().has_floor() {
+            return None;
+        }
+        let latest = self.state.latest_stamp()?;
+        if self.delta.claim_term == 0 {
+            return Some(latest);
+        }
+        Some(latest.time().in_epoch(Epoch { claim: 0, ..latest.epoch() }))
+    }
+}
+
 impl Leader {
+    /// Returns true if a later term has been recorded since `command` became a claim. It must then not be decided.
+    pub fn is_claim_fenced(&self, command: &WriteCommand) -> bool {
+        command.claim > 0
+            && self.catalog().records_claim_terms()
+            && self.catalog().claim_term_of(self.replica, command.claim) != Some(command.claim)
+    }
+
+    /// Returns the term that this replica must record to claim as the leader of `raft_term`, if it has none yet.
+    ///
+    /// A record names its leader by its `stream`, so a deposed leader gets none.
+    pub(super) fn next_claim_term(&self, stream: ReplicaId, raft_term: u32) -> Option<u32> {
+        let catalog = self.catalog();
+        let is_leader = ClaimTerm::stream_of(self.replica) == stream;
+        let latest = catalog.claim_terms().last().map_or(0, |record| record.term);
+        let is_due = is_leader && catalog.claim_term_of(self.replica, raft_term).is_none();
+        is_due.then_some(raft_term.max(latest.saturating_add(1)))
+    }
+
+    /// Returns the claim term that the delta of a write on `state` carries, in a table of `reign`.
+    ///
+    /// A new reign outranks all claims before it. While a member reads no such term, the whole change takes it.
+    pub(super) fn inherited_term(&self, state: &ItemState, reign: u32) -> u32 {
+        let epoch = state.latest_stamp().unwrap_or_default().epoch();
+        let is_inherited = epoch.claim > 0
+            && epoch.reign >= reign
+            && !state.data_type().has_floor()
+            && self.catalog().records_claim_terms();
+        if is_inherited { epoch.claim } else { 0 }
+    }
+
     /// Returns the attempt at a claim that has won `state`, or else the last one. `first` is the earliest.
     ///
-    /// Leaders of several terms may each have written an attempt, and a rewrite can make any of them win.
+    /// Leaders of several terms may each have written an attempt. Once the item is written again, only its term
+    /// tells which of them has won.
     pub fn winning_attempt(
         &self,
         first: Arc<LedgerRecord>,
         lookup: &LedgerLookup,
         state: &ItemState,
     ) -> Arc<LedgerRecord> {
+        let catalog = self.catalog();
         let winner = state.latest_write().map(|(latest, _)| latest.stamp.time());
-        let attempts = lookup.attempts(first.record.request, self.catalog());
-        attempts.max_by_key(|it| (Some(it.stamp) == winner, it.stamp)).cloned().unwrap_or(first)
-    }
-
-    /// Rewrites the [open claim](Catalog::open_claim) of `item` if its term is below `term`. Returns the
-    /// change, and the state after it.
-    pub fn rewrite_claim(
-        &mut self,
-        now_ms: u64,
-        (item, state): (&ItemKey, &ItemState),
-        term: u32,
-    ) -> Result<Option<(Change, ItemState)>, WriteRefusal> {
-        let table = self.catalog().by_id(&item.table).ok_or(WriteRefusal::NoSuchTable)?;
-        let resolver = table.shape.resolver.resolver();
-        let epoch = Epoch { reign: table.reign.epoch, claim: term };
-        let open = self.catalog().open_claim(state).filter(|it| it.stamp.epoch() < epoch);
-        let Some((claim, operation)) = open.and_then(|_| state.latest_write()) else {
-            return Ok(None);
+        let term = state.latest_stamp().unwrap_or_default().epoch().claim;
+        let likelihood = |attempt: &&Arc<LedgerRecord>| {
+            let has_led = catalog.has_led(attempt.dot.replica, term);
+            (Some(attempt.stamp) == winner, has_led, attempt.stamp)
         };
-        let mut state = state.clone();
-        state.collect_tombstones(self.catalog().horizon_in(&item.table));
-        // The resolver is not asked: it may forbid a second write, and this one changes no value.
-        let fields = table.shape.schema.fields.clone();
-        let basis =
-            Basis { ctx: vec![claim.dot], fields, is_claim: true, ..resolver.basis(&state) };
-        let mut delta = state.operate(self.replica, operation, basis, &self.limits)?;
-        delta.restart_unknown_tally(&state, &self.replica);
-        delta.deadline = resolver.deadline(&state).map(|at_ms| state.next_deadline(at_ms));
-        let dot = self.allocate_dot(now_ms, None)?.dot;
-        let written = WriteId { dot, stamp: claim.stamp.in_epoch(epoch) };
-        resolver.join(&mut state, written, &delta);
-        let ItemKey { table, key } = item.clone();
-        Ok(Some((self.change(written, Body::Items(vec![ItemDelta { table, key, delta }])), state)))
+        let attempts = lookup.attempts(first.record.request, catalog);
+        attempts.max_by_key(likelihood).cloned().unwrap_or(first)
     }
 }

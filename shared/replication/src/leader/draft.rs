@@ -31,6 +31,9 @@ pub enum CatalogCommand {
         /// The version of the list whose members it has caught up with.
         version: (u64, u64),
     },
+    /// Records that this region decides global claims as the leader of this Raft term. It has no effect if the region
+    /// has a record already, or no longer leads.
+    ClaimTerm(u32),
     /// Records a protocol. It has no effect if a member is missing from `readers`.
     Upgrade {
         /// The protocol.
@@ -107,6 +110,13 @@ impl Leader {
                 };
                 let written = scratch.allocate_dot(now_ms, None)?;
                 Box::new(scratch.change(written, Body::Members(Box::new(members))))
+            }
+            CatalogCommand::ClaimTerm(raft_term) => {
+                let Some(term) = self.next_claim_term(stream, raft_term) else {
+                    return Ok(CatalogDraft::Unchanged(None));
+                };
+                let written = scratch.allocate_dot(now_ms, None)?;
+                Box::new(scratch.change(written, Body::ClaimTerm(term)))
             }
             CatalogCommand::Upgrade { protocol, readers } => {
                 let all_read = members.listed().iter().all(|it| readers.contains(&it.region));

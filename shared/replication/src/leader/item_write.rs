@@ -125,6 +125,9 @@ impl Leader {
         if state.has_due_leaves(&horizon) {
             state.collect_for(&delta, horizon);
         }
+        if command.claim == 0 {
+            delta.claim_term = self.inherited_term(&state, table.reign.epoch);
+        }
         let resolver = shape.resolver;
         Ok(Prepared {
             item,

@@ -212,13 +212,15 @@ impl Leader {
 
     fn prepare_pruning(
         &self,
-        Pruning { item, version, delta, .. }: Pruning,
+        Pruning { item, version, mut delta, .. }: Pruning,
         state: &ItemState,
         command: &WriteCommand,
     ) -> Option<Prepared> {
-        let table = &self.catalog().by_id(&item.table)?.shape;
+        let definition = self.catalog().by_id(&item.table)?;
+        let table = &definition.shape;
         let mut state = state.clone();
         state.collect_tombstones(self.catalog().horizon_in(&item.table));
+        delta.claim_term = self.inherited_term(&state, definition.reign.epoch);
         let now_ms = self.catalog().expiry_ms(command.clock_ms);
         let bytes_max = self.item_limits().change_bytes_max.max(ALWAYS_FITTING_BYTES);
         // The table may have moved to a custom resolver, whose inputs the losing writes are now.

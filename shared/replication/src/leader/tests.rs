@@ -1,6 +1,7 @@
 //! These tests check the exact outputs of the leader.
 
 mod batches;
+mod claim_terms;
 mod claims;
 mod definitions;
 mod documents;

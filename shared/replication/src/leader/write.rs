@@ -6,7 +6,7 @@
 use core::iter::zip;
 use std::sync::Arc;
 
-use tombolo_causality::Epoch;
+use tombolo_causality::{Epoch, HybridTimestamp};
 use tombolo_datatypes::{ItemState, Operation, OperationError};
 use tombolo_resolvers::{VisibleItem, WriteId};
 
@@ -168,16 +168,13 @@ impl Leader {
         let recorded =
             command.request.map(|it| (it, entries.iter().map(PreparedEntry::bytes).sum()));
 
-        // An adjustment competes with no write, so the rank of its counter's claim must not pass to the change.
-        let writes =
-            writes.filter(|write| command.claim > 0 || !write.state.data_type().has_floor());
-        let latest = writes.filter_map(|it| it.state.latest_stamp());
-        let floor = latest.map(|stamp| stamp.in_epoch(epoch)).max();
-        let floor = floor.unwrap_or_default().in_epoch(epoch);
+        let mut floor = HybridTimestamp::ZERO.in_epoch(epoch);
+        for stamp in writes.filter_map(|write| write.stamp_floor(command)) {
+            floor = floor.time().max(stamp.time()).in_epoch(floor.epoch().max(stamp.epoch()));
+        }
         let mut written = self.allocate_dot(now_ms, Some(floor))?;
         if epoch.claim > 0 {
-            written.stamp = written.stamp.marked_by_term();
-            self.applier.observe(written.stamp);
+            written.stamp = self.mark_by_term(written.stamp);
         }
         let (mut deltas, mut items) =
             (Vec::with_capacity(entries.len()), PerItem::with_capacity(entries.len()));
@@ -231,6 +228,7 @@ impl Leader {
         tentative: Option<TentativeItem>,
     ) -> (ItemDelta, DecidedItem) {
         let Prepared { item, mut state, delta, resolver, existed, .. } = prepared;
+        let written = WriteId { stamp: delta.stamp(written.stamp), ..written };
         let before = prepared.settlement.map(|settlement| (settlement, Arc::clone(&state)));
         let horizon = self.catalog().horizon_in(&item.table);
         let join = |state: &mut Arc<ItemState>| {

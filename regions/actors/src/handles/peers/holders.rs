@@ -2,8 +2,6 @@
 
 use core::time::Duration;
 
-use tokio::time::Instant;
-use tombolo_agreement::Leadership;
 use tombolo_causality::{Dot, RegionId, VersionVector};
 use tombolo_replication::acknowledgements::{ConcernStatus, WriteConcern};
 use tombolo_replication::tentative::CommitPoint;
@@ -118,29 +116,5 @@ impl Peers<'_> {
             Some(self.0.replicas.committed_seq(&view, copies))
         });
         CommitPoint { epoch, seq: seq.unwrap_or(0) }
-    }
-
-    /// Waits until `copies` members hold `changes`, and a majority confirms that this region still leads.
-    pub async fn confirm_claim(
-        self,
-        changes: &VersionVector,
-        copies: usize,
-        leadership: Leadership,
-        deadline: Instant,
-    ) -> Result<Vec<RegionId>, Shortfall> {
-        let replicas = &self.0.replicas;
-        let holders = |view: &View| replicas.holders(view, changes);
-        let is_held = |view: &View| Some(holders(view)).filter(|holders| holders.len() >= copies);
-        let Some(holders) = replicas.until(deadline, is_held).await else {
-            return Err(replicas.shortfall(copies, holders(&self.0.data().view())));
-        };
-        let confirmed = self.0.tables.catalog_order.read_index(deadline - Instant::now()).await;
-        if confirmed.is_ok_and(|confirmed| confirmed == leadership) {
-            return Ok(holders);
-        }
-        let mut shortfall = replicas.shortfall(copies, holders);
-        let cause = "no majority confirms it as the Raft leader";
-        shortfall.causes.insert(leadership.leader, cause.to_owned());
-        Err(shortfall)
     }
 }

@@ -7,8 +7,7 @@
 use futures_util::future::join_all;
 use tokio::time::Instant;
 use tombolo_actors::host::reads::fetch_items;
-use tombolo_actors::{RequestError, SubmitError};
-use tombolo_agreement::Leadership;
+use tombolo_actors::{ClaimRound, RequestError, SubmitError};
 use tombolo_datatypes::{DataType, ItemState, Operation, OperationError};
 use tombolo_replication::ItemKey;
 use tombolo_replication::leader::{Condition, ItemCommand, WriteCommand, WriteRefusal};
@@ -75,18 +74,18 @@ impl<'a> ClaimSteps<'a> {
         &self,
         call: &mut ClientCall<'_>,
         state: &ItemState,
-        leadership: Leadership,
+        round: &ClaimRound<'_>,
         deadline: Instant,
     ) {
-        let activation =
-            match call.region.escrow().activate_counter(self.item, state, leadership).await {
-                Ok(Some(activation)) => activation,
-                Ok(None) => return,
-                Err(error) => {
-                    tracing::debug!(%error, "the balancer must activate a bounded counter");
-                    return;
-                }
-            };
+        let activation = match call.region.escrow().activate_counter(self.item, state, round).await
+        {
+            Ok(Some(activation)) => activation,
+            Ok(None) => return,
+            Err(error) => {
+                tracing::debug!(%error, "the balancer must activate a bounded counter");
+                return;
+            }
+        };
         call.context.session.record_write(activation);
         let is_everywhere = |_: &View| {
             let holders = call.region.escrow().holders_of_shares();

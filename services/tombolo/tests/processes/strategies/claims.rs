@@ -52,3 +52,19 @@ fn the_majority_decides_claims_and_the_minority_refuses() {
     put(b, "names", "ada?scope=global", &keyed, 1).expect(201);
     put(b, "names", "bob?scope=global", &ABSENT, 2).expect(201);
 }
+
+#[test]
+fn a_claim_in_a_table_that_merges_values_is_answered_with_a_warning() {
+    let cluster = LocalCluster::start();
+    cluster.at("a").define("names", "register");
+    cluster.at("a").define("switches", "flag");
+    for (region, status) in cluster.all().into_iter().zip([201, 412, 412]) {
+        for (table, has_warning) in [("names", false), ("switches", true)] {
+            let path = item(table, "k?scope=global");
+            let reply = region.client().send("PUT", &path, &ABSENT, b"true").unwrap();
+            let warns =
+                reply.header("tombolo-warning").is_some_and(|it| it.contains("merges values"));
+            assert_eq!((reply.status, warns), (status, has_warning), "{table} in {}", region.name);
+        }
+    }
+}

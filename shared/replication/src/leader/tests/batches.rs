@@ -219,15 +219,20 @@ fn an_entry_that_fills_a_change_may_follow_a_refusal() {
 
 #[test]
 fn a_batch_passes_the_term_of_a_claim_to_no_other_item() {
-    let mut a = upgraded("a");
-    let t = TableId(define(&mut a, "t", DataType::Register).dot);
-    let claim = WriteCommand { claim: 3, ..command(t, "claimed", put("1")).into() };
-    let mut states = States::new();
-    states.stage(&a.decide(1, claim, &[None]).unwrap());
-    let write = batch(["claimed", "k", "m"].map(|key| command(t, key, put("2"))));
-    assert_eq!(sub_batches(&mut a, &mut states, &write, 9), "w ww");
-    let terms = states.items.values().map(|state| state.latest_stamp().unwrap().epoch().claim);
-    assert_eq!(terms.collect::<Vec<_>>(), [3, 0, 0]);
+    for (protocol, changes) in [(4, "w ww"), (crate::ClaimTerm::PROTOCOL_MIN, "www")] {
+        let mut catalog = Catalog::default();
+        catalog.upgrade(protocol);
+        let mut a = leader("a");
+        a.replace_catalog(Arc::new(catalog));
+        let t = TableId(define(&mut a, "t", DataType::Register).dot);
+        let claim = WriteCommand { claim: 3, ..command(t, "claimed", put("1")).into() };
+        let mut states = States::new();
+        states.stage(&a.decide(1, claim, &[None]).unwrap());
+        let write = batch(["claimed", "k", "m"].map(|key| command(t, key, put("2"))));
+        assert_eq!(sub_batches(&mut a, &mut states, &write, 9), changes);
+        let terms = states.items.values().map(|state| state.latest_stamp().unwrap().epoch().claim);
+        assert_eq!(terms.collect::<Vec<_>>(), [3, 0, 0]);
+    }
 }
 
 #[test]

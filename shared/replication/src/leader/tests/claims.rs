@@ -1,4 +1,4 @@
-//! The leader of a later term rewrites the claim that it finds, and so outranks those that it does not find.
+//! While no terms are recorded, a leader rewrites the claim that it finds, and so outranks those that it does not find.
 
 use super::*;
 

@@ -234,8 +234,8 @@ error_codes! {
         meaning: "Too few regions answered a read, or the read before a quorum write."
         remedy: "Retry, or lower `r`. `causes` has the reason for each region."
     ClaimUndecided("claim_undecided", 503, NotApplied, Transient, "No majority can check the global condition")
-        meaning: "A global claim reached no majority, or no leader of the [agreement](agreement.md), the consensus group."
-        remedy: "Retry once a majority is reachable."
+        meaning: "A global claim reached no majority, or no leader of the [agreement](agreement.md), the consensus group. Or the key is taken, and a former leader that may hold a [rival claim](strategies.md#global-claims) is silent."
+        remedy: "Retry once a majority is reachable, and the region that `detail` names."
     WriteConcernUnmet("write_concern_unmet", 504, AppliedLocally | Unknown, Final, "Too few regions confirmed the write in time")
         meaning: "Too few regions confirmed the write in time. It stays, unless a failover [voids](failover.md#void-writes) it. The outcome is `unknown` for quorum tables and claims."
         remedy: "Retry with the same `Idempotency-Key` to wait again."
