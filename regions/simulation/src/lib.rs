@@ -17,6 +17,8 @@
 mod api;
 mod application;
 mod campaign;
+#[cfg(test)]
+mod claims;
 mod clients;
 mod clock;
 mod coverage;

@@ -22,7 +22,7 @@ use tombolo_replication::{Body, Change, ItemKey, Membership, TableId};
 use tombolo_resolvers::ResolverKind;
 use tombolo_storage::View;
 
-use self::authors::{SubmittedWrite, requested_by, rewritten_claim};
+use self::authors::{SubmittedWrite, requested_by};
 pub(crate) use self::authors::{WriteRequestRecord, seen_by};
 use self::cuts::Cuts;
 pub(crate) use self::forks::ForkPoints;
@@ -142,7 +142,7 @@ impl Oracle {
         let by = requested_by(change);
         let submission = match by.and_then(|by| self.submissions.get(&by)) {
             Some(submission) => self.attribute(change, submission),
-            None => rewritten_claim(change),
+            None => self.rewritten_claim(change),
         };
         match submission {
             Some(submission) => self.submission_by_dot.insert(dot, submission),

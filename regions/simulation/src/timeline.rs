@@ -108,10 +108,24 @@ impl KeyTimeline {
     }
 
     /// Checks that at most one claim is granted, that it wins, and that only a claim refuses another.
+    ///
+    /// A refusal settles the key too: all later reads find one value, and no other claim is granted.
     pub fn check_claimed_once(&self) -> Result<(), Anomaly> {
         let claims = || self.0.iter().filter(|call| call.action.written().is_some());
         let granted = || claims().filter(|claim| claim.ended_us.is_some());
+        let refusals =
+            || self.0.iter().filter(|call| matches!(call.action, KeyAction::Mismatch(_)));
+        let follows_refusal = |call: &TimedCall| refusals().any(|refusal| refusal.precedes(call));
+        let kept = self.0.iter().find_map(|call| match call.action {
+            KeyAction::Read(value) if follows_refusal(call) => value,
+            _ => None,
+        });
         self.check_each(|call| match call.action {
+            KeyAction::Read(value) if follows_refusal(call) => {
+                value.is_some()
+                    && value == kept
+                    && granted().all(|claim| claim.action.written() == Some(value))
+            }
             KeyAction::Read(value) => granted()
                 .all(|claim| !claim.precedes(call) || claim.action.written() == Some(value)),
             KeyAction::Mismatch(_) => claims().any(|claim| !call.precedes(claim)),

@@ -7,7 +7,7 @@ use tombolo_datatypes::{DataType, Operation};
 use tombolo_replication::idempotency::IdempotencyKeyHash;
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::ItemWrite;
-use tombolo_replication::{Body, Change, ItemDelta, ItemKey, Key};
+use tombolo_replication::{Body, Change, ClaimTerm, ItemDelta, ItemKey, Key};
 use tombolo_resolvers::ResolverKind;
 
 use super::Oracle;
@@ -91,6 +91,30 @@ impl Oracle {
         })
     }
 
+    /// Returns the write that `change` stands for if a leader has rewritten a claim, which no client asks for.
+    ///
+    /// A leader may do that only until it has applied the protocol that records the terms of claims.
+    pub(super) fn rewritten_claim(
+        &self,
+        change: &Change,
+    ) -> Option<WriteRequestRecord<SubmittedWrite>> {
+        let (Body::Items(items), 1..) = (&change.body, change.stamp.epoch().claim) else {
+            return None;
+        };
+        let mut known = self.streams.values().flatten().map(|known| &known.change);
+        if known.any(|it| {
+            matches!(it.body, Body::Upgrade(ClaimTerm::PROTOCOL_MIN..))
+                && change.deps.contains(&it.dot)
+        }) {
+            return None;
+        }
+        let ItemDelta { table, key, delta } = items.first()?;
+        let item = ItemKey { table: *table, key: key.clone() };
+        let operation = delta.operation(None)?;
+        let writes = vec![SubmittedWrite { item, operation, if_match: None }];
+        Some(WriteRequestRecord { writes, request: None, by: (usize::MAX, 0) })
+    }
+
     /// Returns the writes of the change `dot`, if a client asked for it.
     pub(super) fn writes_of(&self, dot: &Dot) -> &[SubmittedWrite] {
         self.submission_by_dot.get(dot).map_or(&[], |submission| &submission.writes)
@@ -132,23 +156,16 @@ pub(crate) fn seen_by(change: &Change) -> VersionVector {
     seen
 }
 
-/// Returns the write that `change` stands for if a leader has rewritten a claim, which no client asks for.
-pub(super) fn rewritten_claim(change: &Change) -> Option<WriteRequestRecord<SubmittedWrite>> {
-    let (Body::Items(items), 1..) = (&change.body, change.stamp.epoch().claim) else { return None };
-    let ItemDelta { table, key, delta } = items.first()?;
-    let item = ItemKey { table: *table, key: key.clone() };
-    let operation = delta.operation(None)?;
-    let writes = vec![SubmittedWrite { item, operation, if_match: None }];
-    Some(WriteRequestRecord { writes, request: None, by: (usize::MAX, 0) })
-}
-
 fn author(
     change: &Change,
     submission: &SubmittedWrite,
     (seen, collected): (VersionVector, VersionVector),
 ) -> WriteContext {
     let dot = change.dot;
-    let time = (change.stamp, dot.replica, dot.seq);
+    let item = &submission.item;
+    let own = change.deltas().iter().find(|it| it.table == item.table && it.key == item.key);
+    let stamp = own.map_or(change.stamp, |own| own.delta.stamp(change.stamp));
+    let time = (stamp, dot.replica, dot.seq);
     let if_match = submission.if_match.clone().map(|versions| {
         let mut if_match = VersionVector::new();
         for version in &versions {

@@ -133,6 +133,19 @@ fn a_count_lies_between_the_acknowledged_and_the_sent() {
 }
 
 #[test]
+fn the_claim_that_has_refused_another_is_never_replaced() {
+    let may_follow = |action| {
+        let unanswered = [(Swap(None, A), 0, NEVER), (Swap(None, B), 0, NEVER)];
+        let settled = [(Mismatch(None), 1, 2), (Read(A), 3, 4), (action, 5, 6)];
+        timeline(&[&unanswered[..], &settled].concat()).check_claimed_once().is_ok()
+    };
+    assert_eq!(
+        [Read(A), Read(B), Read(None), Swap(None, C)].map(may_follow),
+        [true, false, false, false]
+    );
+}
+
+#[test]
 fn a_granted_claim_excludes_others_and_wins() {
     let may_follow = |action| {
         let calls = [(Swap(None, A), 0, 1), (Swap(None, B), 0, NEVER), (action, 2, 3)];
