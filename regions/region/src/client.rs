@@ -246,9 +246,7 @@ impl<'a> Client<'a> {
         writes: &[ItemWrite],
         options: &WriteOptions,
     ) -> Result<Written, RequestError> {
-        let region = self.region;
-        let typed =
-            || ItemRequest::Write { writes: write::for_peer(region, writes), options: *options };
+        let typed = || ItemRequest::Write { writes: writes.to_vec(), options: *options };
         self.write_change(writes, options, &typed).await
     }
 

@@ -21,7 +21,7 @@ pub struct Delta {
     pub body: DeltaBody,
     /// The decisions about lost writes, if the delta settles a conflict.
     pub decisions: Option<Box<ConflictDecisions>>,
-    /// The deadline of the write, if it expires.
+    /// The effect on the deadlines. A write that never expires has none.
     pub deadline: Option<Box<crate::Deadline>>,
 }
 
@@ -153,11 +153,6 @@ impl Delta {
                 *outcome == Outcome::Dismissed && replaced.binary_search(dot).is_ok()
             })
         })
-    }
-
-    /// True if the delta makes a write to the item itself that can lose a conflict.
-    pub fn writes_root(&self) -> bool {
-        dispatch!(&self.body, DeltaBody::<T>(body) => T::delta_writes(body).0.is_some())
     }
 
     /// True if `has_seen` holds for every write that the delta replaces, settles or otherwise names.

@@ -91,7 +91,8 @@ impl ItemState {
     /// A dot already in the context is ignored. So is a delta of another data type, which the caller must
     /// rule out: a table's type never changes.
     pub fn apply(&mut self, dot: Dot, stamp: HybridTimestamp, delta: &Delta) -> bool {
-        if self.context.contains(&dot) {
+        let previous_seq = self.context.get(&dot.replica);
+        if previous_seq >= dot.seq {
             return false;
         }
         self.apply_clearing(delta);
@@ -107,7 +108,7 @@ impl ItemState {
             }
         }
         self.context.learn(dot);
-        self.apply_deadline(dot, delta.deadline.as_deref());
+        self.apply_deadline(dot, previous_seq, delta);
         true
     }
 

@@ -51,7 +51,7 @@ pub use cell::settled::{
 pub use cell::{Cell, CellWrite, Content, Effect, Presence};
 pub use crdt::{Crdt, DataType, DeltaBody, TypeState};
 pub use data_type::TableFeature;
-pub use deadline::{Deadline, Deadlines};
+pub use deadline::{Deadline, Deadlines, Expiry, StoredDeadline};
 pub use delta::{Basis, Delta, DeltaHeader, Renaming};
 pub use fields::{Fields, FieldsError};
 pub use horizon::Horizon;

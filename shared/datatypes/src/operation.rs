@@ -347,6 +347,14 @@ pub enum OperationError {
     /// The restored value wins until it is outranked or deleted, so an undo would have no effect.
     #[error("the restore cannot be undone, because the table's resolver keeps the winning value")]
     NotUndoable,
+    /// The item already has the most restorations that can be undone. None of them may be pruned.
+    #[error(
+        "the item has {max} restored conflicts that can still be undone; write the value instead of restoring it"
+    )]
+    TooManyRestores {
+        /// The limit on conflicts.
+        max: usize,
+    },
     /// The restored write would lose again.
     #[error("the restored value would lose to the current value again ({reason})")]
     WouldLoseAgain {

@@ -14,7 +14,7 @@ use tombolo_causality::{Session, StartTags};
 use tombolo_replication::access::Principal;
 use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::leader::Condition;
-use tombolo_replication::request::{Guarantees, ItemWrite, Returns, WriteOptions};
+use tombolo_replication::request::{Guarantees, ItemWrite, Returns, Ttl, WriteOptions};
 use tombolo_replication::{Consistency, Key, Membership};
 
 pub use self::scans::{IndexQuery, ScanRange};
@@ -159,6 +159,21 @@ impl ForwardedRequest {
             if let Condition::Versions(versions) = condition {
                 let without_ids = versions.iter_mut().filter(|version| !version.tags.has_id());
                 without_ids.for_each(|version| version.tags = StartTags::new());
+            }
+        }
+    }
+
+    /// Turns each deadline into the time that is left at `now_ms`, which an older member can read.
+    pub fn count_deadlines_from(&mut self, now_ms: u64) {
+        let (ItemRequest::Write { writes, .. }
+        | ItemRequest::Transact { writes, .. }
+        | ItemRequest::Batch { writes, .. }) = &mut self.request
+        else {
+            return;
+        };
+        for write in writes {
+            if let Ttl::At(at_ms) = write.ttl {
+                write.ttl = Ttl::After(at_ms.saturating_sub(now_ms).clamp(1, Ttl::MS_MAX));
             }
         }
     }

@@ -158,6 +158,8 @@ impl Cut {
 impl Ttl {
     /// The first protocol that reads deadlines.
     pub const PROTOCOL_MIN: u8 = 4;
+    /// The first protocol that reads [`Self::At`] in a forwarded request.
+    pub const AT_PROTOCOL_MIN: u8 = 6;
 }
 
 impl Tentative {
@@ -194,6 +196,7 @@ impl Membership {
 pub(crate) fn delta_protocol_min(delta: &Delta) -> u8 {
     (delta.body.data_type().protocol_min())
         .max(needs(Ttl::PROTOCOL_MIN, delta.deadline.is_some()))
+        .max(needs(Delta::KEPT_DEADLINES_PROTOCOL_MIN, delta.keeps_deadlines()))
         .max(needs(Delta::EXPIRY_PROTOCOL_MIN, delta.is_expiry()))
         .max(needs(ItemLimits::CLEARING_PROTOCOL_MIN, delta.clears_leaves()))
         .max(needs(Delta::STREAM_PROTOCOL_MIN, delta.writes_stream()))

@@ -82,7 +82,7 @@ pub enum Ttl {
     Unnamed,
     /// The item expires after this many ms.
     After(u64),
-    /// The item expires at this time, in ms since 1970. No region forwards it.
+    /// The item expires at this time, in ms since 1970.
     At(u64),
     /// The item does not expire.
     Never,

@@ -11,6 +11,7 @@ use tombolo_causality::RegionId;
 use tombolo_protocol::{EncodeError, ForwardedRequest, ForwardedResponse, ItemResponse};
 use tombolo_replication::StartRecord;
 use tombolo_replication::idempotency::IdempotencyRecord;
+use tombolo_replication::request::Ttl;
 
 use super::call::ClientCall;
 use super::{Client, HttpForm};
@@ -125,6 +126,9 @@ impl ClientCall<'_> {
         }
         if !gate.allows(StartRecord::PROTOCOL_MIN) {
             request.drop_tags_without_ids();
+        }
+        if !gate.allows(Ttl::AT_PROTOCOL_MIN) {
+            request.count_deadlines_from(self.region.data().expiry_ms());
         }
         let body = match encode_within(&request, body_bytes_max(self.region.settings())) {
             Ok(body) => body,

@@ -8,7 +8,7 @@ use tombolo_actors::{RequestError, SubmitError, TableError, WriteAnswer};
 use tombolo_causality::RegionId;
 use tombolo_replication::idempotency::RecordedBody;
 use tombolo_replication::leader::{ItemCommand, PerItem, WriteCommand, WriteRefusal};
-use tombolo_replication::request::{ItemWrite, Ttl, WriteOptions, Written};
+use tombolo_replication::request::{ItemWrite, WriteOptions, Written};
 use tombolo_replication::{Change, ItemKey, Strategy, TableId};
 
 use super::call::{ClientCall, ConfirmedWrite, Routing, Served};
@@ -18,7 +18,6 @@ use super::find_table;
 use super::folds::resolve_written;
 use super::home::HomeTable;
 use super::pipeline::{Confirmation, WriteMessage, WriteRoute};
-use crate::region::Region;
 
 /// The message of one change.
 struct ChangeMessage<'s, 'a> {
@@ -209,18 +208,6 @@ impl<'a> ClientCall<'a> {
             }
         }
     }
-}
-
-/// Returns `writes` as a peer can read them: a deadline becomes the time that is left.
-pub(super) fn for_peer(region: &Region, writes: &[ItemWrite]) -> Vec<ItemWrite> {
-    let mut writes = writes.to_vec();
-    for write in &mut writes {
-        if let Ttl::At(at_ms) = write.ttl {
-            write.ttl =
-                Ttl::After(at_ms.saturating_sub(region.data().expiry_ms()).clamp(1, Ttl::MS_MAX));
-        }
-    }
-    writes
 }
 
 /// Returns a command with `options` and no items yet.

@@ -139,7 +139,7 @@ impl OracleCell {
         let mut covered = self.covered(seen);
         if !covered.is_empty() {
             let left: BTreeSet<_> = self.unreplaced(seen).iter().map(|write| write.dot).collect();
-            covered.retain(|_, by| !left.contains(by) || self.restored(*by, seen).is_none());
+            covered.retain(|_, by| !left.contains(by));
         }
         covered.into_keys().collect()
     }

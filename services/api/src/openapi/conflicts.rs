@@ -33,6 +33,7 @@ pub(super) fn operations() -> Vec<OperationSpec> {
                 Code::NoSuchConflict,
                 Code::NoSuchTable,
                 Code::WouldLoseAgain,
+                Code::TooManyRestores,
                 Code::ValueTooLarge,
             ])
             .codes(&[Code::AlreadySettled, Code::AlreadyWritten, Code::Immutable]),

@@ -47,8 +47,8 @@ impl UnshippedWrite<'_> {
             DeltaBody::Text(delta) => Vec::from_iter(self.text(delta, view)?),
             DeltaBody::Redis(delta) => redis::effects(self, delta, view)?,
         };
-        if let Some(deadline) = &self.delta.deadline {
-            let expiring = effects.into_iter().map(|effect| effect.expiring(Some(deadline.at_ms)));
+        if let Some(at_ms) = self.delta.expires_at_ms() {
+            let expiring = effects.into_iter().map(|effect| effect.expiring(Some(at_ms)));
             effects = expiring.collect();
         }
         if let Some(decisions) = &self.delta.decisions {

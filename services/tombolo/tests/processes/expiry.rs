@@ -60,6 +60,38 @@ fn deadlines_replicate_merge_and_survive_a_restart() {
 }
 
 #[test]
+fn neither_forwarding_nor_a_dismissal_moves_a_deadline() {
+    let cluster = LocalCluster::start();
+    let [a, b, _] = cluster.all();
+    for region in cluster.all() {
+        eventually("the protocol is recorded", || {
+            region.call_admin("GET", "/v1/members").expect(200)["protocol"].as_u64() >= Some(6)
+        });
+    }
+    write(a, "PUT", "leases", &json!({"type": "register", "strategy": led_by("a", "semi_sync")}));
+    write(a, "PUT", "features", &json!({"type": "flag"}));
+    cluster.converge();
+    let at_home = write(a, "PUT", "leases/items/near?expires_at_ms=4102444800123", &json!(1));
+    let forwarded = write(b, "PUT", "leases/items/far?expires_at_ms=4102444800123", &json!(1));
+    assert!(at_home["expires_at"].is_string());
+    assert_eq!(forwarded["expires_at"], at_home["expires_at"]);
+
+    cluster.control_links_of("a", "pause");
+    write(b, "PUT", &format!("features/items/beta?ttl_ms={HOUR_MS}"), &json!(true));
+    write(a, "PUT", "features/items/beta", &json!(false));
+    cluster.control_links_of("a", "resume");
+    cluster.converge();
+    let conflicts = a.get("/v1/conflicts");
+    let id = conflicts["conflicts"][0]["id"].as_str().unwrap();
+    a.call("POST", &format!("/v1/conflicts/{id}/dismiss"), None).expect(200);
+    cluster.converge();
+    for region in cluster.all() {
+        assert_eq!(region.value("features", "beta"), true);
+        assert_eq!(deadline(region, "features", "beta"), Value::Null);
+    }
+}
+
+#[test]
 fn idle_regions_collect_expired_items_and_stay_identical() {
     let cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.items.removals_forgotten_every = Duration::from_millis(100);

@@ -22,7 +22,7 @@ use crate::{DecodeError, EncodeError, WireTags};
 const WRITES: &str = "writes of a request";
 
 /// Table, key, operation, condition and lifetime.
-type WriteV1<'a> = (&'a str, &'a str, OperationV1<'a>, Option<ConditionV1>, Option<Option<u64>>);
+type WriteV1<'a> = (&'a str, &'a str, OperationV1<'a>, Option<ConditionV1>, LifetimeV1);
 
 /// The hashes of key and request, and the key of earlier releases.
 type IdentityV1 = ([u8; 16], [u8; 16], Option<[u8; 16]>);
@@ -42,6 +42,14 @@ pub(super) enum ConditionV1 {
     Present,
     Versions(Vec<VectorV1>),
     TaggedVersions(Vec<(VectorV1, WireTags)>),
+}
+
+#[derive(Serialize, Deserialize)]
+enum LifetimeV1 {
+    Unnamed,
+    /// The time to live in ms, if the item expires.
+    Named(Option<u64>),
+    At(u64),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -78,10 +86,10 @@ pub(super) fn encode_writes<'a>(
     at_most(WRITES, writes.len(), ITEMS_MAX)?;
     let writes = writes.iter().map(|ItemWrite { table, key, operation, condition, ttl }| {
         let ttl = match *ttl {
-            Ttl::Unnamed => None,
-            Ttl::Never => Some(None),
-            Ttl::After(ms) => Some(Some(ms)),
-            Ttl::At(_) => return Err(EncodeError::Malformed { what: "lifetime" }),
+            Ttl::Unnamed => LifetimeV1::Unnamed,
+            Ttl::Never => LifetimeV1::Named(None),
+            Ttl::After(ms) => LifetimeV1::Named(Some(ms)),
+            Ttl::At(at_ms) => LifetimeV1::At(at_ms),
         };
         let condition = encode_condition(condition.as_ref())?;
         Ok::<_, EncodeError>((
@@ -112,13 +120,12 @@ pub(super) fn decode_writes(
         let key = decode_key(key)?;
         let condition = decode_condition(condition)?;
         let operation = decode_operation(operation)?;
-        Ok::<_, DecodeError>(ItemWrite {
-            table: table.into(),
-            key,
-            operation,
-            condition,
-            ttl: ttl.map_or(Ttl::Unnamed, |ms| ms.map_or(Ttl::Never, Ttl::After)),
-        })
+        let ttl = match ttl {
+            LifetimeV1::Unnamed => Ttl::Unnamed,
+            LifetimeV1::Named(ms) => ms.map_or(Ttl::Never, Ttl::After),
+            LifetimeV1::At(at_ms) => Ttl::At(at_ms),
+        };
+        Ok::<_, DecodeError>(ItemWrite { table: table.into(), key, operation, condition, ttl })
     });
     let options = WriteOptions {
         guarantees,

@@ -427,6 +427,7 @@ fn every_golden_file_is_checked() {
     let names = names.chain(requests::responses().into_iter().map(|(name, _)| name));
     let names = names.chain([listeners::NAME]).chain(tunnels::NAMES).chain(protocol_6::NAMES);
     let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES).chain(texts::NAMES);
+    let names = names.chain(expiry::NAMES);
     let names = names.chain(pages::NAMES).chain(redis::NAMES).chain(relative::NAMES);
     let names: BTreeSet<_> = names.map(|name| format!("{name}.hex")).collect();
     let files = fs::read_dir(folder()).unwrap().map(|file| file.unwrap().file_name());

@@ -5,18 +5,15 @@
 //! unseen. An item that nobody writes gets a [change of its own](super::Pruning).
 //!
 //! A covered write is pruned with the restoration that covers it, or once a later write prevents an undo from
-//! uncovering it. Until then a restored write is exempt from the age and size limits, because another region
-//! may be undoing the restoration.
-//!
-//! In the root cell it is also exempt from the count limit unless the delta writes the item: a
-//! concurrent undo and prune would leave neither value. Such a delta adds no conflicts.
+//! uncovering it. Until then a restored write is exempt from all limits. Another region may be undoing the
+//! restoration, and a concurrent undo and prune would leave neither value. So the count limit refuses a further restore.
 
 use core::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tombolo_causality::{CollectFew as _, Dot, VersionVector};
 use tombolo_datatypes::{
-    DecidedWrite, Delta, Element, ItemLimits, ItemState, Outcome, Restoration,
+    DecidedWrite, Delta, Element, ItemLimits, ItemState, OperationError, Outcome, Restoration,
 };
 use tombolo_resolvers::{LostWrite, Resolver, VisibleValue};
 
@@ -55,6 +52,33 @@ impl ExpiredConflicts {
     }
 }
 
+/// Refuses a `delta` that restores a write, if `state` would then have too many restorations that can be undone.
+pub(super) fn check_restore(
+    state: &ItemState,
+    delta: &Delta,
+    limits: &ItemLimits,
+) -> Result<(), OperationError> {
+    let Some(restored) = restored_by(delta) else { return Ok(()) };
+    let restorations = state.restorations();
+    let undoable = restorations.iter().filter(|it| is_undoable(state, delta, it));
+    let writes = undoable.map(|it| (it.element, it.lost.dot)).chain([restored]);
+    // The fields of one write to a document count once.
+    let has_fields = state.data_type().has_fields();
+    let counted: BTreeSet<_> =
+        writes.map(|(element, dot)| (element.filter(|_| !has_fields), dot)).collect_few();
+    if counted.len() > limits.conflicts_max {
+        return Err(OperationError::TooManyRestores { max: limits.conflicts_max });
+    }
+    Ok(())
+}
+
+/// Returns the lost write that `delta` restores.
+fn restored_by(delta: &Delta) -> Option<(Option<&Element>, Dot)> {
+    let decisions = delta.decisions.as_deref()?;
+    let (dot, _) = decisions.outcomes.iter().find(|(_, it)| **it == Outcome::Restored)?;
+    Some((decisions.element.as_ref(), *dot))
+}
+
 /// Extends `delta` to prune the conflicts of `state` that exceed `limits` or lie in `expired`.
 pub(super) fn prune_conflicts(
     resolver: &dyn Resolver,
@@ -82,14 +106,22 @@ pub(super) fn prune_conflicts(
         let some = excess_in(limits.conflicts_max.saturating_add(PRUNED_WRITES_MAX));
         if some.is_empty() { excess_in(usize::MAX) } else { some }
     };
-    let mut budget = PruneBudget {
-        bytes: limits.value_bytes_max.saturating_sub(delta.bytes()) + MARGIN_BYTES,
-        writes: PRUNED_WRITES_MAX.min(Delta::REPLACED_MAX.saturating_sub(delta.longest_dot_list())),
-    };
+    let mut budget = PruneBudget::beside(delta, limits);
     for lost in pruned.iter().rev() {
         budget.prune(delta, lost.element, lost.lost.written.dot);
     }
-    prune_covered(state, (&marks, &restorations), delta, &mut budget);
+    prune_covered(state, (&marks, &restorations), delta, expired, &mut budget);
+}
+
+/// Extends `delta` to prune the covered writes that no undo can uncover, and no conflict.
+pub(super) fn prune_only_covered(
+    state: &ItemState,
+    delta: &mut Delta,
+    expired: &VersionVector,
+    limits: &ItemLimits,
+) {
+    let mut budget = PruneBudget::beside(delta, limits);
+    prune_covered(state, (&state.decisions(), &state.restorations()), delta, expired, &mut budget);
 }
 
 /// Returns the `records` that exceed `limits` or lie in `expired`. The last one should go first.
@@ -104,8 +136,6 @@ fn excess<'a>(
     records.sort_by_key(|lost| {
         Reverse((lost.outcome == Outcome::Open, lost.lost.written, lost.element))
     });
-    // A write to the item itself survives any concurrent undo.
-    let writes_item = delta.writes_root();
     let mut kept = 0;
     let mut bytes = 0;
     let mut last_kept = None;
@@ -117,9 +147,8 @@ fn excess<'a>(
         let may_be_undone = may_be_undone(state, delta, lost, restorations);
         // The fields of one write to a document count once, so that a large write stays restorable.
         let is_counted = state.data_type().has_fields() && last_kept == Some(lost.lost.written);
-        let stays = may_be_undone && lost.element.is_none() && !writes_item
-            || (is_counted || kept < limits.conflicts_max)
-                && (is_recent && fits(bytes) || may_be_undone);
+        let stays = may_be_undone
+            || (is_counted || kept < limits.conflicts_max) && is_recent && fits(bytes);
         if stays && !is_counted {
             (kept, last_kept) = (kept + 1, Some(lost.lost.written));
         }
@@ -161,24 +190,25 @@ pub(super) fn prune_all(
             budget.prune(delta, lost.element, lost.lost.written.dot);
         }
     }
-    prune_covered(state, (&state.decisions(), &restorations), delta, &mut budget);
+    prune_covered(state, (&state.decisions(), &restorations), delta, state.context(), &mut budget);
 }
 
-/// Returns true if the write that restored `lost` survives `delta`, in effect or covered by a later
-/// restoration.
+/// Returns true if `delta` restores `lost`, or leaves an earlier restoration of it that can be undone.
 fn may_be_undone(
     state: &ItemState,
     delta: &Delta,
     lost: &LostWrite<'_>,
     restorations: &[Restoration<'_>],
 ) -> bool {
-    let is_left = |dot: &Dot| {
-        state.outcome(lost.element, dot).is_some()
-            && delta.superseded(lost.element).binary_search(dot).is_err()
-    };
-    restorations
-        .iter()
-        .any(|restoration| restores(restoration, lost) && is_left(&restoration.by.dot))
+    restored_by(delta) == Some((lost.element, lost.lost.written.dot))
+        || restorations.iter().any(|it| restores(it, lost) && is_undoable(state, delta, it))
+}
+
+/// Returns true if the restoring write survives `delta`, in effect or covered by a later restoration.
+fn is_undoable(state: &ItemState, delta: &Delta, restoration: &Restoration<'_>) -> bool {
+    let Restoration { element, by, .. } = *restoration;
+    state.outcome(element, &by.dot).is_some()
+        && delta.superseded(element).binary_search(&by.dot).is_err()
 }
 
 fn restores(restoration: &Restoration<'_>, lost: &LostWrite<'_>) -> bool {
@@ -191,6 +221,13 @@ struct PruneBudget {
 }
 
 impl PruneBudget {
+    /// Returns the room that a client's `delta` leaves.
+    fn beside(delta: &Delta, limits: &ItemLimits) -> Self {
+        let bytes = limits.value_bytes_max.saturating_sub(delta.bytes()) + MARGIN_BYTES;
+        let writes = Delta::REPLACED_MAX.saturating_sub(delta.longest_dot_list());
+        Self { bytes, writes: writes.min(PRUNED_WRITES_MAX) }
+    }
+
     /// Makes `delta` replace a write, if the budget allows.
     fn prune(&mut self, delta: &mut Delta, element: Option<&Element>, dot: Dot) {
         if delta.superseded(element).len() >= Delta::REPLACED_MAX {
@@ -209,6 +246,7 @@ fn prune_covered(
     state: &ItemState,
     (marks, restorations): (&[DecidedWrite<'_>], &[Restoration<'_>]),
     delta: &mut Delta,
+    expired: &VersionVector,
     budget: &mut PruneBudget,
 ) {
     let is_left = |restoration: &&Restoration<'_>| {
@@ -233,7 +271,9 @@ fn prune_covered(
             settling.element.as_ref() == element
                 && settling.outcomes.get(&mark.written.dot) == Some(&Outcome::Open)
         });
-        let may_be_uncovered = survives && restored.contains(&(element, by));
+        // The restored write may have been pruned concurrently with its restoration. Its region can still undo that.
+        let may_be_uncovered =
+            survives && (restored.contains(&(element, by)) || !expired.contains(&by.dot));
         if !is_uncovered && !may_be_uncovered {
             budget.prune(delta, element, mark.written.dot);
         }

@@ -11,8 +11,8 @@ use tombolo_datatypes::{
 use tombolo_resolvers::Resolver;
 
 use super::{Decided, ItemCommand, Leader, WriteCommand, WriteRefusal};
-use crate::TableShape;
 use crate::request::Ttl;
+use crate::{Gate, TableShape};
 
 impl Leader {
     /// Deletes the expired items that `command` writes, each by a change of its own, and updates their `states`.
@@ -102,7 +102,17 @@ impl Leader {
         Ok(delta)
     }
 
-    /// Returns the deadline of a write on `state`.
+    /// Returns true if `settlement` writes no value, and every member reads a delta that keeps the deadlines.
+    pub(super) fn keeps_deadlines(
+        &self,
+        shape: &TableShape,
+        settlement: Option<&Settlement>,
+    ) -> bool {
+        settlement.is_some_and(|it| it.action != SettleAction::Restore)
+            && can_keep_deadlines(self.catalog().gate(), shape)
+    }
+
+    /// Returns the deadline of a write on `state`. A settlement repeats it, unless it [keeps](Self::keeps_deadlines) it.
     pub(super) fn deadline(
         &self,
         shape: &TableShape,
@@ -136,6 +146,11 @@ impl Leader {
         };
         Ok(ttl_ms.map(|ttl_ms| now_ms.saturating_add(ttl_ms.min(Ttl::MS_MAX))))
     }
+}
+
+/// Returns true if the items of `shape` can expire, and every member reads a delta that keeps their deadlines.
+pub(super) fn can_keep_deadlines(gate: Gate, shape: &TableShape) -> bool {
+    shape.allows_expiry() && gate.allows(Delta::KEPT_DEADLINES_PROTOCOL_MIN)
 }
 
 /// Returns true if `operation` must not build on `state`, because values or conflicts in it have expired.

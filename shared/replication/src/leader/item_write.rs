@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tombolo_causality::VersionVector;
 use tombolo_datatypes::{Delta, ItemLimits, ItemState, Operation, OperationError, Settlement};
 use tombolo_resolvers::{ResolverKind, Terms};
 
@@ -11,7 +12,7 @@ use super::{
     Condition, ItemCommand, Leader, WriteCommand, WriteRefusal, condition, conflict_limits,
 };
 use crate::gate::delta_protocol_min;
-use crate::{Gate, ItemKey};
+use crate::{Gate, ItemKey, TableShape};
 
 /// The size of a delta that fits a frame under any settings.
 pub(super) const ALWAYS_FITTING_BYTES: usize = 1 << 20;
@@ -92,7 +93,9 @@ impl Leader {
             let terms = Terms { version, fields, is_claim: command.claim > 0 };
             resolver.operate_on(&state, self.replica, operation, terms, &limits)?
         };
-        if let Some(at_ms) = deadline {
+        if self.keeps_deadlines(shape, settlement.as_deref()) {
+            delta.keep_deadlines(VersionVector::new());
+        } else if let Some(at_ms) = deadline {
             delta.set_deadline(&state, at_ms);
         }
         check_gate(self.catalog().gate(), &delta)?;
@@ -102,8 +105,7 @@ impl Leader {
             return Err(OperationError::TooLarge { bytes_max: limits.change_bytes_max }.into());
         }
         if state.is_contested() {
-            let expired = self.expired_conflicts.of(shape);
-            conflict_limits::prune_conflicts(resolver, &state, &mut delta, expired, &self.limits);
+            self.limit_conflicts(shape, &state, settlement.as_deref(), &mut delta)?;
             delta_bytes = delta.bytes();
         }
         if self.applier.horizon().get(&self.replica) > 0 {
@@ -138,6 +140,26 @@ impl Leader {
             settlement,
             joined: None,
         })
+    }
+
+    /// Extends `delta` to prune the excess conflicts of `state`, or refuses a restore for which there is no room.
+    fn limit_conflicts(
+        &self,
+        shape: &TableShape,
+        state: &ItemState,
+        settlement: Option<&Settlement>,
+        delta: &mut Delta,
+    ) -> Result<(), OperationError> {
+        conflict_limits::check_restore(state, delta, &self.limits)?;
+        let expired = self.expired_conflicts.of(shape);
+        if self.keeps_deadlines(shape, settlement) {
+            // It adds no conflict, and a deadline may depend on a losing write.
+            conflict_limits::prune_only_covered(state, delta, expired, &self.limits);
+        } else {
+            let resolver = shape.resolver.resolver();
+            conflict_limits::prune_conflicts(resolver, state, delta, expired, &self.limits);
+        }
+        Ok(())
     }
 }
 

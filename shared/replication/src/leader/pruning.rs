@@ -1,8 +1,8 @@
 //! A pruning ends the conflicts of an item that nobody has written for their whole retention.
 //!
 //! Two regions write a cart, and the application then deletes it. The losing address would stay for ever, because
-//! only a write prunes. So one region authors a delta that replaces the losing writes and writes no value. It is an
-//! ordinary delta, which every release joins. It cannot win over a concurrent write, or lose to one.
+//! only a write prunes. So one region authors a delta that replaces the losing writes and writes no value. It
+//! cannot win over a concurrent write, or lose to one, and it keeps the deadlines.
 //!
 //! Siblings and revisions are no losing writes, and stay. So do restored values; see [`super::conflict_limits`].
 
@@ -13,7 +13,7 @@ use tombolo_causality::{Dot, HybridTimestamp, Partition, ReplicaId, VersionVecto
 use tombolo_datatypes::{Delta, ItemLimits, ItemState, Path, Restoration, Work, WriteId};
 use tombolo_resolvers::{Resolver, VisibleItem};
 
-use super::expiry::has_wholly_expired;
+use super::expiry::{can_keep_deadlines, has_wholly_expired};
 use super::item_write::{ALWAYS_FITTING_BYTES, Prepared};
 use super::write::{ITEM_BYTES, PreparedEntry};
 use super::{Decided, Leader, PerItem, WriteCommand, WriteRefusal, conflict_limits};
@@ -72,15 +72,21 @@ impl Pruning {
         let mut state = state.clone();
         state.collect_tombstones(catalog.horizon_in(&item.table));
         let limits = catalog.gate().restrict(ItemLimits::default());
-        let (delta, after) = pruning_delta(resolver, &state, &limits)?;
-        // The increments of a Redis key and the lifetime of a flag can depend on a losing write. Such an item keeps its conflicts.
+        let mut delta = first_delta(&state, &limits)?;
+        if can_keep_deadlines(catalog.gate(), table) {
+            delta.keep_deadlines(VersionVector::new());
+        } else if !state.deadlines().is_empty() {
+            // An older member would take the pruning for a write that never expires.
+            return None;
+        }
+        let after = end_conflicts(resolver, &state, &mut delta)?;
+        // The increments of a Redis key, and rarely a deadline, depend on a losing write. Such an item keeps its conflicts.
         if !looks_alike(resolver, &state, &after) {
             return None;
         }
         let left = resolver.all_conflicts(&after).len();
         let conflicts = resolver.all_conflicts(&state).len().saturating_sub(left);
-        let needs_all_members =
-            delta.deadline.is_some() && state.merges_deadlines() || state.has_hidden_data();
+        let needs_all_members = state.has_hidden_data();
         let version = state.context().clone();
         Some(Self { item: item.clone(), version, delta, conflicts, needs_all_members })
     }
@@ -97,8 +103,7 @@ impl Pruning {
 
     /// Returns true if it could change the effect of a concurrent write, and so waits while a member is away.
     ///
-    /// The delta repeats the item's deadline, and a merged value takes the latest of concurrent ones. And the hidden
-    /// kind of a Redis key is restored without a copy.
+    /// It then removes the hidden kind of a Redis key, which a restore shows again without a copy.
     pub fn needs_all_members(&self) -> bool {
         self.needs_all_members
     }
@@ -109,39 +114,44 @@ impl Pruning {
     }
 }
 
-/// Returns the delta that ends the conflicts of `state`, and the state after it.
-fn pruning_delta(
-    resolver: &dyn Resolver,
-    state: &ItemState,
-    limits: &ItemLimits,
-) -> Option<(Delta, ItemState)> {
+/// Returns the delta that a pruning of `state` extends. It removes the hidden data of a Redis key.
+fn first_delta(state: &ItemState, limits: &ItemLimits) -> Option<Delta> {
     let may_be_undone =
         |restored: &Restoration<'_>| state.outcome(restored.element, &restored.by.dot).is_some();
-    let mut delta = match state.clear_hidden_data(limits) {
+    match state.clear_hidden_data(limits) {
         // An undo could show the hidden data again.
-        Some(_) if state.restorations().iter().any(may_be_undone) => return None,
-        Some(removal) => removal,
-        None => Delta::empty(state.data_type())?,
-    };
-    let exists = resolver.visible(state).exists();
-    if let Some(at_ms) = if exists { resolver.deadline(state) } else { state.collectable_at() } {
-        delta.set_deadline(state, at_ms);
+        Some(_) if state.restorations().iter().any(may_be_undone) => None,
+        Some(removal) => Some(removal),
+        None => Delta::empty(state.data_type()),
     }
+}
+
+/// Extends `delta` to end the conflicts of `state`, and returns the state after it.
+fn end_conflicts(
+    resolver: &dyn Resolver,
+    state: &ItemState,
+    delta: &mut Delta,
+) -> Option<ItemState> {
     // A losing container of a document becomes a conflict once the writes beneath it are gone.
     let bytes_max = Pruning::BYTES_MAX.saturating_add(delta.bytes());
     let mut after = state.clone();
     let mut joined_bytes = None;
     while delta.bytes() < bytes_max {
-        conflict_limits::prune_all(resolver, &after, &mut delta, bytes_max);
-        after.clean_up(&mut delta);
+        conflict_limits::prune_all(resolver, &after, delta, bytes_max);
+        after.clean_up(delta);
         if joined_bytes.replace(delta.bytes()) == Some(delta.bytes()) {
             break;
         }
-        after = dry_run(resolver, state, &delta)?;
+        after = dry_run(resolver, state, delta)?;
     }
-    let (path, dot) = first_pruned(resolver, state, &delta)?;
+    let unseen = state.unseen_deadlines(&after);
+    if delta.keeps_deadlines() && !unseen.is_empty() {
+        delta.keep_deadlines(unseen);
+        after = dry_run(resolver, state, delta)?;
+    }
+    let (path, dot) = first_pruned(resolver, state, delta)?;
     delta.mark_as_pruning(path, dot);
-    Some((delta, after))
+    Some(after)
 }
 
 /// Returns a losing or covered write that `delta` replaces.
@@ -157,8 +167,6 @@ fn first_pruned<'a>(
 }
 
 /// Applies `delta` to a copy of `state`, as the latest possible change of a replica that has not written it.
-///
-/// Any region may prune. The change of a writer would replace that writer's deadline, which can stay in effect otherwise.
 fn dry_run(resolver: &dyn Resolver, state: &ItemState, delta: &Delta) -> Option<ItemState> {
     let (writer, _) = state.context().iter().next()?;
     let author = ReplicaId { partition: Partition::AGREED, ..writer };

@@ -166,6 +166,7 @@ impl From<&OperationError> for ErrorCode {
             E::AlreadySettled { .. } => Self::AlreadySettled,
             E::NotSettled => Self::NotSettled,
             E::NotUndoable => Self::NotUndoable,
+            E::TooManyRestores { .. } => Self::TooManyRestores,
             E::WouldLoseAgain { .. } => Self::WouldLoseAgain,
         }
     }

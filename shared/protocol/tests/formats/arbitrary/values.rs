@@ -144,8 +144,8 @@ fn delta() -> impl Strategy<Value = Delta> {
         tallies().prop_map(|seen| DeltaBody::Counter(CounterDelta::Reset(seen))),
     ];
     let settled = (element(), btree_map(dot(), outcome(), 1..4));
-    let deadline =
-        (1..u64::MAX, vector()).prop_map(|(at_ms, seen)| Box::new(Deadline { at_ms, seen }));
+    let at_ms = option::of(1..u64::MAX);
+    let deadline = (at_ms, vector()).prop_map(|(at_ms, seen)| Box::new(Deadline { at_ms, seen }));
     (dots(), body, option::of(settled), option::weighted(0.2, deadline)).prop_map(
         |(ctx, body, settled, deadline)| {
             let mut delta = Delta { deadline, ..Delta::new(ctx, body) };

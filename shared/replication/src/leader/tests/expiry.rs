@@ -1,6 +1,7 @@
 //! These tests check deadlines, writes to expired items, and their collection.
 
 mod documents;
+mod keeping;
 mod laws;
 mod moves;
 mod pruning;

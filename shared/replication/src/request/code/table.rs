@@ -190,6 +190,9 @@ error_codes! {
     WouldLoseAgain("would_lose_again", 422, NotApplied, Final, "The restored value would lose the conflict again")
         meaning: "The resolver would reject the restored value again."
         remedy: "Dismiss the conflict."
+    TooManyRestores("too_many_restores", 409, NotApplied, Final, "The item has too many restored conflicts")
+        meaning: "The item has `items.conflicts_max` restored conflicts that can still be undone."
+        remedy: "Write the value instead of restoring it. A write of a restored element or field makes its restore final, and makes room."
     NotUndoable("not_undoable", 422, NotApplied, Final, "The restore cannot be undone")
         meaning: "The resolver keeps the restored value, as `max` and `min` do."
         remedy: "Delete the item, and write the value that you want."

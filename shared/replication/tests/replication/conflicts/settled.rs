@@ -1,6 +1,8 @@
 //! These tests check how conflicts are restored, dismissed, undone and pruned.
 
-use tombolo_datatypes::{DataType, ItemLimits, Operation, OperationError, Outcome, SettleAction};
+use tombolo_datatypes::{
+    DataType, Element, ItemLimits, Operation, OperationError, Outcome, SettleAction,
+};
 use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue};
 
 use super::pair::{Pair, add, element, pair, put, remove, settle};
@@ -14,6 +16,17 @@ fn register(limits: ItemLimits) -> Pair {
 
 fn state(lost: &str, kept: &str, outcome: &'static str) -> (String, String, &'static str) {
     (lost.to_owned(), kept.to_owned(), outcome)
+}
+
+/// Returns the elements of the set, which are the same in both regions.
+fn elements(pair: &Pair) -> Vec<Element> {
+    let [of_a, of_b] = [&pair.a, &pair.b].map(|region| {
+        let visible = pair.resolver.resolver().visible(&region.states[&pair.item]);
+        let VisibleItem::Value(VisibleValue::Set(set), _) = visible else { return Vec::new() };
+        set.elements().cloned().collect::<Vec<_>>()
+    });
+    assert_eq!(of_a, of_b);
+    of_a
 }
 
 #[test]
@@ -172,13 +185,7 @@ fn deleting_a_set_removes_a_concurrently_uncovered_element() {
         let undo = settle(&pair.records()[0], SettleAction::Undo);
         pair.contend(undo, Operation::Delete);
         pair.at_a(next);
-        for region in [&pair.a, &pair.b] {
-            let visible = pair.resolver.resolver().visible(&region.states[&pair.item]);
-            let VisibleItem::Value(VisibleValue::Set(set), _) = visible else {
-                panic!("it exists")
-            };
-            assert_eq!(set.elements().cloned().collect::<Vec<_>>(), [element("2")]);
-        }
+        assert_eq!(elements(&pair), [element("2")]);
     }
 }
 
@@ -270,16 +277,48 @@ fn stacked_restores_do_not_expire() {
     assert_eq!(pair.states(), [state("1", "6", "open"), state("3", "6", "open")]);
 }
 
-/// Otherwise a set would keep each restored conflict until its element is written again.
+/// Otherwise a set would keep any number of restored conflicts, each until its element is written again.
 #[test]
 fn restored_set_conflicts_obey_the_count_limit() {
     let limits = ItemLimits { conflicts_max: 2, ..ItemLimits::default() };
     let mut pair = pair(DataType::Set, ResolverKind::AddWins, limits);
-    for value in ["1", "2", "3", "4"] {
+    pair.contend(add("1"), remove("1"));
+    for value in ["2", "3"] {
         pair.contend(add(value), remove(value));
-        let open = pair.records().into_iter().find(|record| record.outcome == Outcome::Open);
-        pair.at_a(settle(&open.unwrap(), SettleAction::Restore));
+        let open = pair.records().pop().unwrap();
+        pair.at_a(settle(&open, SettleAction::Restore));
     }
-    pair.at_a(add("5"));
-    assert_eq!(pair.states(), [state("-", "-", "restored"), state("-", "-", "restored")]);
+    let refusal = OperationError::TooManyRestores { max: 2 };
+    assert_eq!(pair.refused(SettleAction::Restore), refusal.into());
+    pair.at_a(remove("3"));
+    pair.settle_first(SettleAction::Restore);
+    assert_eq!(elements(&pair), []);
+}
+
+#[test]
+fn an_undo_brings_an_element_back_while_another_region_prunes() {
+    let limits = ItemLimits { conflicts_max: 1, ..ItemLimits::default() };
+    let mut pair = pair(DataType::Set, ResolverKind::AddWins, limits);
+    pair.contend(add("1"), remove("1"));
+    pair.a.expire_conflicts();
+    pair.settle_first(SettleAction::Restore);
+    pair.contend(add("2"), remove("2"));
+    let undo = settle(&pair.records()[0], SettleAction::Undo);
+    pair.contend(undo, add("3"));
+    assert_eq!(elements(&pair), ["1", "2", "3"].map(element));
+}
+
+#[test]
+fn a_covered_element_outlasts_a_conflict_that_was_pruned_during_its_restore() {
+    let mut pair = pair(DataType::Set, ResolverKind::AddWins, ItemLimits::default());
+    pair.contend(add("1"), remove("1"));
+    let lost = pair.records().remove(0);
+    pair.b.expire_conflicts();
+    let first = pair.b.write(&pair.item, add("2"));
+    pair.at_a(settle(&lost, SettleAction::Restore));
+    let second = pair.b.write(&pair.item, add("3"));
+    pair.at_a(settle(&lost, SettleAction::Undo));
+    pair.a.apply(&first);
+    pair.a.apply(&second);
+    assert_eq!(elements(&pair), ["1", "2", "3"].map(element));
 }

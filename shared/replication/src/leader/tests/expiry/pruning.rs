@@ -7,15 +7,15 @@ use tombolo_datatypes::{Element, Outcome, SettleAction, Settlement};
 
 use super::laws::{check, operation, run};
 use super::*;
-use crate::{Reconfiguration, Schema};
+use crate::{Gate, Reconfiguration, Schema};
 
 impl Site {
-    fn plan(&self, expired: &VersionVector) -> Option<Pruning> {
+    pub(super) fn plan(&self, expired: &VersionVector) -> Option<Pruning> {
         let catalog = self.leader.catalog();
         Pruning::plan(catalog, &self.item, self.state.as_ref()?, expired, catalog.expiry_ms(0))
     }
 
-    fn commit(&mut self, pruning: Pruning) -> Option<usize> {
+    pub(super) fn commit(&mut self, pruning: Pruning) -> Option<usize> {
         let states = [self.state.clone()];
         let pruned = self.leader.prune(1, &WriteCommand::default(), vec![pruning], &states);
         let Pruned { decided, conflicts } = pruned.unwrap()?;
@@ -25,7 +25,7 @@ impl Site {
     }
 
     /// Prunes the item as if all changes had expired. Returns the number of ended conflicts, if there is a change.
-    fn prune(&mut self) -> Option<usize> {
+    pub(super) fn prune(&mut self) -> Option<usize> {
         let pruning = self.plan(self.leader.applied())?;
         self.commit(pruning)
     }
@@ -45,9 +45,23 @@ impl Site {
     }
 }
 
-/// Returns regions that have made these writes concurrently, in this order of time.
-fn contested(table: &TableShape, writes: [(Operation, Ttl); 2]) -> [Site; 3] {
+pub(super) fn upgrade(all: &mut [Site; 3]) {
+    for Site { leader, .. } in all {
+        let mut catalog = Catalog::clone(leader.catalog());
+        catalog.upgrade(Gate::NEWEST);
+        leader.replace_catalog(Arc::new(catalog));
+    }
+}
+
+pub(super) fn newest_sites(table: &TableShape) -> [Site; 3] {
     let mut all = sites(table);
+    upgrade(&mut all);
+    all
+}
+
+/// Returns regions that have made these writes concurrently, in this order of time.
+pub(super) fn contested(table: &TableShape, writes: [(Operation, Ttl); 2]) -> [Site; 3] {
+    let mut all = newest_sites(table);
     for ((site, clock_ms), (operation, ttl)) in all.iter_mut().zip(100..).zip(writes) {
         site.write(clock_ms, operation, ttl).unwrap();
     }
@@ -67,7 +81,7 @@ fn a_deleted_item_is_collected_once_its_conflicts_are_pruned() {
         (DataType::Redis, [r#""1""#, r#""2""#]),
         (DataType::Document, [r#"{"a":{"b":{"c":1}}}"#, r#"{"a":2}"#]),
     ] {
-        let mut all = sites(&shape(data_type));
+        let mut all = newest_sites(&shape(data_type));
         all[0].write(100, put(values[0]), Ttl::Never).unwrap();
         all[1].write(101, put(values[1]), Ttl::Never).unwrap();
         all[1].write(102, Operation::Delete, Ttl::Never).unwrap();
@@ -141,15 +155,6 @@ fn a_pruning_is_not_mistaken_for_a_deletion() {
 }
 
 #[test]
-fn a_flag_that_only_its_losing_write_keeps_from_expiring_stays() {
-    let table = TableShape { resolver: ResolverKind::DisableWins, ..shape(DataType::Flag) };
-    for mut site in contested(&table, [(put("false"), Ttl::After(5)), (put("true"), Ttl::Never)]) {
-        site.prune();
-        assert_eq!(site.shows(200), Some(("false".into(), None)));
-    }
-}
-
-#[test]
 fn a_register_keeps_the_deadline_of_its_winner_and_of_a_concurrent_write() {
     let writes = [(put("1"), Ttl::Never), (put("2"), Ttl::After(500))];
     let mut all = contested(&shape(DataType::Register), writes);
@@ -162,10 +167,10 @@ fn a_register_keeps_the_deadline_of_its_winner_and_of_a_concurrent_write() {
 }
 
 #[test]
-fn a_merged_deadline_and_a_hidden_kind_wait_for_all_members() {
+fn only_a_hidden_kind_waits_for_all_members() {
     let writes = [(put("true"), Ttl::After(500)), (put("false"), Ttl::After(500))];
     let [flag, ..] = contested(&shape(DataType::Flag), writes);
-    assert!(flag.plan(flag.leader.applied()).unwrap().needs_all_members());
+    assert!(!flag.plan(flag.leader.applied()).unwrap().needs_all_members());
 
     let mut hash = Draft::new(None, 0);
     hash.insert(Kind::Hash, b"field"[..].into(), b"secret"[..].into());
@@ -215,7 +220,7 @@ fn shown(site: &Site) -> Option<(ItemValue, Option<u64>)> {
     Some((item.value?, item.expires_at_ms))
 }
 
-fn tables() -> impl Iterator<Item = TableShape> {
+pub(super) fn tables() -> impl Iterator<Item = TableShape> {
     let tables = DataType::ALL.into_iter().flat_map(|data_type| {
         let resolvers = ResolverKind::for_type(data_type).iter();
         resolvers.map(move |resolver| TableShape { resolver: *resolver, ..shape(data_type) })
@@ -232,7 +237,7 @@ proptest! {
         choice in any::<u8>(),
     ) {
         for table in tables() {
-            let [mut pruned, mut kept] = [(); 2].map(|()| run(sites(&table), &table, &steps, 100));
+            let [mut pruned, mut kept] = [(); 2].map(|()| run(newest_sites(&table), &table, &steps, 100));
             exchange(&mut pruned);
             exchange(&mut kept);
             let Some(pruning) = pruned[0].plan(pruned[0].leader.applied()) else { continue };
