@@ -6,6 +6,7 @@
 mod feed;
 mod marks;
 mod retained;
+mod unreadable;
 mod writer;
 
 use std::collections::BTreeMap;
@@ -16,6 +17,7 @@ use tombolo_replication::{RunningHash, StreamPosition, Streams};
 
 pub use self::feed::{FeedRead, FeedReader};
 pub use self::retained::RetainedChange;
+use self::unreadable::OnUnreadable;
 pub use self::writer::LogWriter;
 use crate::StorageError;
 use crate::journal::{JournalPosition, JournalReader, ReadError, StoredFrame};
@@ -59,11 +61,12 @@ pub struct LogReader {
     cursors: BTreeMap<ReplicaId, Cursor>,
     /// The last frame read, cached because batches often end inside a frame.
     last: Option<StoredFrame>,
+    on_unreadable: OnUnreadable,
 }
 
 impl LogReader {
     pub(crate) fn new(journal: JournalReader) -> Self {
-        Self { journal, cursors: BTreeMap::new(), last: None }
+        Self { journal, cursors: BTreeMap::new(), last: None, on_unreadable: OnUnreadable::Fail }
     }
 
     /// Returns true if the next read of `origin` may pass many bytes, such as those of a huge joined item.
@@ -90,6 +93,13 @@ impl LogReader {
                 // repeats only after another release.
                 Err(StorageError::JournalRead(ReadError::Released { .. })) => {
                     self.cursors.remove(&origin);
+                }
+                Err(error) if self.releases_on(&error) => {
+                    self.record_unreadable(&error);
+                    // A new seek may start in a later segment than the cursor.
+                    if self.cursors.remove(&origin).is_none() {
+                        return Ok(LogRead::Released);
+                    }
                 }
                 found => return found,
             }

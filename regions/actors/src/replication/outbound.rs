@@ -85,7 +85,7 @@ impl OutboundConnection {
                 Shipper::new(self.own.region, tail, limits).with_peer_added_by(self.link.since);
             let connection = (reader, writer, welcome);
             let mut shipping =
-                pin!(self.clone().ship(connection, shipper, journal.log(), &connected));
+                pin!(self.clone().ship(connection, shipper, journal.log_for_peers(), &connected));
             tokio::select! {
                 biased;
                 ended = &mut shipping => return ended,

@@ -90,6 +90,16 @@ impl JournalReader {
         self.view.load().durable().map(|segment| segment.file_bytes.max(segment.end.offset)).sum()
     }
 
+    /// Returns the number of reads for peers that have failed since the journal was opened.
+    pub fn failed_reads(&self) -> u64 {
+        self.view.failed_reads()
+    }
+
+    /// Counts a failed read for a peer, and tells the writer its `segment`, if that is known.
+    pub(crate) fn record_failed_read(&self, segment: Option<u64>) {
+        self.view.record_failed_read(segment);
+    }
+
     /// Returns the frame at `position`, or `None` at the durable end. The end of one segment is equivalent to
     /// the start of the next.
     pub fn read_at(&self, position: JournalPosition) -> Result<Option<StoredFrame>, ReadError> {

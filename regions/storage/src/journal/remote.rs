@@ -19,6 +19,8 @@ pub(crate) struct RemoteJournal {
     view: Arc<SharedView>,
     cache: Arc<FrameCache>,
     segment_bytes: u64,
+    /// The last segment that takes no more frames because it is damaged, or 0.
+    damaged_segment: u64,
     deletion: Arc<SegmentDeletion>,
 }
 
@@ -75,7 +77,8 @@ impl RemoteJournal {
             revision: revision.into(),
         };
         let segment_bytes = options.segment_bytes;
-        Ok((Self { lease, view, cache, segment_bytes, deletion: Arc::new(deletion) }, reader))
+        let deletion = Arc::new(deletion);
+        Ok((Self { lease, view, cache, segment_bytes, damaged_segment: 0, deletion }, reader))
     }
 }
 
@@ -107,7 +110,12 @@ impl JournalStore for RemoteJournal {
 
     /// A segment takes frames of any size until it is full.
     fn fits(&self, _payload_bytes: usize) -> bool {
-        self.end().offset < self.segment_bytes
+        let end = self.end();
+        end.offset < self.segment_bytes && end.segment != self.damaged_segment
+    }
+
+    fn leave_damaged_segment(&mut self) {
+        self.damaged_segment = self.view.damaged_segment();
     }
 
     /// Every append is durable at once.

@@ -12,6 +12,9 @@ pub trait JournalStore: Send + Debug {
     /// Returns true if a frame with this payload would go into the current segment.
     fn fits(&self, payload_bytes: usize) -> bool;
 
+    /// Makes the next frame start a segment, if a read of the current one has failed.
+    fn leave_damaged_segment(&mut self);
+
     /// Makes all appended frames durable and readable.
     fn sync(&mut self) -> Result<(), AppendError>;
 
@@ -32,6 +35,10 @@ impl JournalStore for Journal {
 
     fn fits(&self, payload_bytes: usize) -> bool {
         u32::try_from(payload_bytes).is_ok_and(|payload_bytes| self.has_room_for(payload_bytes))
+    }
+
+    fn leave_damaged_segment(&mut self) {
+        self.leave_damaged_segment();
     }
 
     fn sync(&mut self) -> Result<(), AppendError> {

@@ -1,5 +1,6 @@
 //! The journal view publishes the retained segments and the durable end to readers atomically.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::{JournalPosition, ReadError, SegmentInfo};
@@ -15,19 +16,37 @@ pub(super) struct JournalView {
 
 /// The latest view. It is replaced about as often as it is read, so a lock is cheaper than an `ArcSwap`.
 #[derive(Debug)]
-pub(super) struct SharedView(Mutex<JournalView>);
+pub(super) struct SharedView {
+    latest: Mutex<JournalView>,
+    failed_reads: AtomicU64,
+    /// The last segment in which a read has failed, or 0.
+    damaged_segment: AtomicU64,
+}
 
 impl SharedView {
     pub(super) fn new(view: JournalView) -> Self {
-        Self(Mutex::new(view))
+        Self { latest: Mutex::new(view), failed_reads: 0.into(), damaged_segment: 0.into() }
     }
 
     pub(super) fn load(&self) -> JournalView {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     pub(super) fn store(&self, view: JournalView) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = view;
+        *self.latest.lock().unwrap_or_else(PoisonError::into_inner) = view;
+    }
+
+    pub(super) fn record_failed_read(&self, segment: Option<u64>) {
+        self.failed_reads.fetch_add(1, Ordering::Relaxed);
+        self.damaged_segment.fetch_max(segment.unwrap_or(0), Ordering::Relaxed);
+    }
+
+    pub(super) fn failed_reads(&self) -> u64 {
+        self.failed_reads.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn damaged_segment(&self) -> u64 {
+        self.damaged_segment.load(Ordering::Relaxed)
     }
 }
 

@@ -118,6 +118,14 @@ impl Journal {
         Ok(position)
     }
 
+    /// Makes the next frame start a segment, if a read of the current one has failed. A seek scans its segment from
+    /// the start, so it would never reach a frame behind the damage.
+    pub fn leave_damaged_segment(&mut self) {
+        if self.view.damaged_segment() == self.end.segment {
+            self.file_bytes = self.end.offset;
+        }
+    }
+
     /// Makes all appended frames durable and readable. Blocks on the disk unless they already are.
     pub fn sync(&mut self) -> Result<(), AppendError> {
         self.pool.check()?;

@@ -37,6 +37,7 @@ impl LogWriter {
         if payload_bytes > PAYLOAD_BYTES_MAX {
             return Err(AppendError::PayloadTooLarge { payload_bytes }.into());
         }
+        journal.leave_damaged_segment();
         if group.changes == 0 || !group.catalog().gate().allows(Protocols::WITH_BASE_VECTORS) {
             append_frame(journal, &group.payload, group)?;
             return Ok(payload_bytes);

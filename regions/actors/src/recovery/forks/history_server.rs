@@ -24,7 +24,7 @@ pub(crate) async fn serve_history(
     mut writer: FrameWriter,
     silence_max: Duration,
 ) -> ConnectionError {
-    let mut log = journal.log();
+    let mut log = journal.log_for_peers();
     for _ in 0..REQUESTS_MAX {
         let answer = match reader.read(HELLO_BYTES_MAX, silence_max).await {
             Ok(Frame::RequestHistory { origin, seq }) if streams.get(&origin).seq == seq => {

@@ -61,7 +61,7 @@ impl LogSender {
     ) -> Self {
         Self {
             source: source.clone(),
-            log: SharedLog::new(source.journal.log(), &source.views.load()),
+            log: SharedLog::new(source.journal.log_for_peers(), &source.views.load()),
             window: Arc::new(Semaphore::new(source.window_bytes_max)),
             queue,
             sent: after,

@@ -130,7 +130,7 @@ impl PeerComparison {
             Some(Dot::new(*own, known))
         } else {
             let streams: Vec<_> = streams.iter().collect();
-            let search = timeout(wait, client.find_divergence(&streams, journal.log()));
+            let search = timeout(wait, client.find_divergence(&streams, journal.log_for_peers()));
             search.await.unwrap_or(Err(ConnectionError::Silent))?.1
         };
         let Some(Dot { replica, seq }) = forked else { return Ok(()) };

@@ -29,6 +29,11 @@ pub(crate) fn report_storage(region: &Region, page: &mut Page) {
         "Disk space of the journal's segments, including their unused space.",
     )
     .value(&[], region.maintenance().journal().retained_bytes());
+    out.counter(
+        "tombolo_journal_failed_reads_total",
+        "Reads of the journal for a peer that failed because it is damaged. The peer then needs a state transfer.",
+    )
+    .value(&[], region.maintenance().journal().failed_reads());
     out.gauge(
         "tombolo_journal_limit_bytes",
         "The setting journal.journal_bytes_max. Above it the journal drops segments that peers still need.",
