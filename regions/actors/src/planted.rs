@@ -56,11 +56,13 @@ pub enum Bug {
     StoredKeyForgotten,
     /// Every start has the same id, so the token of a lost write passes for its successor.
     StartIdRepeated,
+    /// A region never notices that a stream stands still.
+    StallIgnored,
 }
 
 impl Bug {
     /// All bugs.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::AcknowledgedEarly,
         Self::TieToTheLatecomer,
         Self::IncarnationReused,
@@ -77,6 +79,7 @@ impl Bug {
         Self::DeadlineJudgedLate,
         Self::StoredKeyForgotten,
         Self::StartIdRepeated,
+        Self::StallIgnored,
     ];
 
     /// Its name on the page of findings.
@@ -98,6 +101,7 @@ impl Bug {
             Self::DeadlineJudgedLate => "deadline judged late",
             Self::StoredKeyForgotten => "stored key forgotten",
             Self::StartIdRepeated => "start id repeated",
+            Self::StallIgnored => "stall ignored",
         }
     }
 }
@@ -140,6 +144,10 @@ pub(crate) fn alter_verdict(verdict: IncarnationVerdict) -> IncarnationVerdict {
 
 pub(crate) fn alter_start_id(random: u64) -> u64 {
     if is_planted(Bug::StartIdRepeated) { 1 } else { random }
+}
+
+pub(crate) fn ignores_stalls() -> bool {
+    is_planted(Bug::StallIgnored)
 }
 
 pub(crate) fn alter_still_runs(still_runs: bool) -> bool {

@@ -11,6 +11,7 @@ mod holders;
 mod origin_losses;
 mod refusal;
 mod requests;
+mod stalls;
 mod stream;
 
 use std::collections::BTreeMap;
@@ -20,8 +21,11 @@ use tombolo_causality::{CollectFew as _, Dot, RegionId, ReplicaId, VersionVector
 use self::holders::ChangeHolders;
 use self::origin_losses::OriginLosses;
 pub use self::refusal::BatchRefusal;
+pub use self::stalls::RefusalCause;
+use self::stalls::Stalls;
 use self::stream::Stream;
 use crate::state_transfer::EndOfLog;
+use crate::state_transfer::coordinator::Stall;
 use crate::{HashStep, RunningHash, SealedChange, Streams};
 
 /// The bounds of an intake.
@@ -131,6 +135,17 @@ pub enum Output {
         /// The reason for the refusal.
         reason: BatchRefusal,
     },
+    /// Supervision: a stream has stood still for a minute although `peer` is ahead. A request follows.
+    StandsStill {
+        /// The peer that is ahead.
+        peer: RegionId,
+        /// The stream.
+        origin: ReplicaId,
+        /// The last sequence that is applied.
+        after: u64,
+    },
+    /// State transfer: the log has failed to move a stream.
+    Stalled(Stall),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -157,6 +172,7 @@ pub struct Intake {
     shipped_at_ms: BTreeMap<ReplicaId, u64>,
     origin_losses: OriginLosses,
     holders: ChangeHolders,
+    stalls: Stalls,
     duplicates: u64,
     gaps: u64,
     /// True while batches are dropped until streams are adopted.
@@ -178,6 +194,7 @@ impl Intake {
             shipped_at_ms: BTreeMap::new(),
             origin_losses: OriginLosses::default(),
             holders: ChangeHolders::default(),
+            stalls: Stalls::default(),
             duplicates: 0,
             gaps: 0,
             awaits_transfer: false,
@@ -204,8 +221,11 @@ impl Intake {
                     if reason.applies_to_any_sender() {
                         self.record_refusal(now_ms, batch.origin);
                     }
+                    let next = Dot::new(batch.origin, self.stream_position(&batch.origin).seq + 1);
+                    self.record_refused_change(now_ms, peer, next, RefusalCause::NeedsOperator);
                     return vec![Output::Refuse { peer, reason }];
                 }
+                self.record_batch(now_ms, peer, &batch);
                 if self.awaits_transfer {
                     let last = batch.changes.last().map_or(0, |sealed| sealed.change.dot.seq);
                     self.drop_up_to(peer, batch.origin, last);
@@ -224,7 +244,10 @@ impl Intake {
                 self.request_dependencies_from(now_ms, peer, &vector, &mut outputs);
                 self.request_relay(now_ms, peer, &vector, &mut outputs);
             }
-            Input::OutOfLog(end) => self.redirect_request(now_ms, end, &mut outputs),
+            Input::OutOfLog(end) => {
+                self.stalls.record_truncation(end);
+                self.redirect_request(now_ms, end, &mut outputs);
+            }
             Input::TransferStarted => {
                 // The responses will be dropped, so these requests must be repeated later.
                 self.pending.clear();
@@ -236,6 +259,7 @@ impl Intake {
                 self.last_message_ms.remove(&peer);
                 self.shipped_at_ms.retain(|origin, _| origin.region != peer);
                 self.holders.remove_peer(peer);
+                self.stalls.remove_peer(peer);
             }
         }
         outputs

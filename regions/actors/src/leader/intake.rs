@@ -15,7 +15,10 @@ use tombolo_causality::ReplicaId;
 use tombolo_memory::{MemoryBudget, Reservation};
 use tombolo_protocol::{Frame, RefusalCode};
 use tombolo_replication::StreamPosition;
-use tombolo_replication::intake::{BatchRefusal, DeliveredChange, Input, Intake, Output};
+use tombolo_replication::intake::{
+    BatchRefusal, DeliveredChange, Input, Intake, Output, RefusalCause,
+};
+use tombolo_replication::state_transfer::coordinator::TransferEvent;
 use tombolo_storage::{Prefetched, View};
 
 use crate::host;
@@ -23,6 +26,7 @@ use crate::host::clock::monotonic_ms;
 use crate::leader::{ApplyDelivery, LeaderActor, RejectedChange, send_reply};
 use crate::peers::links::Links;
 use crate::status::metrics::RegionMetrics;
+use crate::status::transfer_status::TransferStatus;
 
 /// The fewest rows that are worth prefetching. Below this, the leader reads them faster than another thread wakes up.
 const PREFETCHED_ITEMS_MIN: usize = 16;
@@ -35,6 +39,7 @@ pub(crate) struct IntakeActor {
     leader: Addr<LeaderActor>,
     views: Arc<ArcSwap<View>>,
     links: Arc<Links>,
+    transfer: Arc<TransferStatus>,
     metrics: Arc<RegionMetrics>,
     /// The delivery that the leader has not accepted yet.
     handed_over: Option<OpenDelivery>,
@@ -96,6 +101,7 @@ impl IntakeActor {
         leader: Addr<LeaderActor>,
         views: Arc<ArcSwap<View>>,
         links: Arc<Links>,
+        transfer: Arc<TransferStatus>,
         metrics: Arc<RegionMetrics>,
         memory: MemoryBudget,
     ) -> Self {
@@ -104,6 +110,7 @@ impl IntakeActor {
             leader,
             views,
             links,
+            transfer,
             metrics,
             handed_over: None,
             added_bytes: 0,
@@ -222,7 +229,17 @@ impl IntakeActor {
     ) -> Result<(), BatchRefusal> {
         #[cfg(feature = "planted-bugs")]
         let input = crate::planted::alter_input(input);
-        let outputs = self.machine.handle(monotonic_ms(), input);
+        let heartbeat_of = match input {
+            Input::Heartbeat { peer, .. } => Some(peer),
+            _ => None,
+        };
+        #[cfg(feature = "planted-bugs")]
+        let heartbeat_of = heartbeat_of.filter(|_| !crate::planted::ignores_stalls());
+        let now_ms = monotonic_ms();
+        let mut outputs = self.machine.handle(now_ms, input);
+        if let Some(peer) = heartbeat_of {
+            outputs.extend(self.machine.check_stalls(now_ms, peer, self.views.load().vector()));
+        }
         let performed = self.perform(outputs, delivery);
         self.metrics.held_back_bytes.set(self.machine.held_bytes() as u64);
         performed
@@ -251,6 +268,11 @@ impl IntakeActor {
                     tracing::warn!(%peer, %reason, "refused a batch of changes from a peer");
                     refused = Err(reason);
                 }
+                Output::StandsStill { peer, origin, after } => {
+                    self.metrics.stalls.inc();
+                    tracing::warn!(%peer, %origin, after, "a stream has stalled although a peer is ahead; asking that peer again");
+                }
+                Output::Stalled(stall) => self.transfer.report_gap(TransferEvent::Stalled(stall)),
             }
         }
         refused
@@ -301,6 +323,11 @@ impl IntakeActor {
         // If the sender was merely removed, other members may still relay the change.
         if *code != RefusalCode::Unavailable {
             self.machine.record_refusal(monotonic_ms(), dot.replica);
+            let cause = match code {
+                RefusalCode::BeforeTheCut => RefusalCause::BehindHorizon,
+                _ => RefusalCause::NeedsOperator,
+            };
+            self.machine.record_refused_change(monotonic_ms(), *sender, *dot, cause);
         }
         let outputs = self.machine.rewind(monotonic_ms(), (*dot, *sender), streams);
         // These outputs only request changes: none refuses or applies any.

@@ -17,6 +17,7 @@ use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_protocol::{BaseVector, Echo, Frame, MemberReply, Protocols, RefusalCode, TableReply};
 use tombolo_replication::intake::Input;
 use tombolo_replication::state_transfer::EndOfLog;
+use tombolo_replication::state_transfer::coordinator::TransferEvent;
 use tombolo_storage::View;
 
 use self::intake_window::IntakeWindow;
@@ -209,7 +210,7 @@ impl InboundConnection {
             }
             Frame::OutOfLog { origin, after } => {
                 let end = EndOfLog { peer: self.link.peer, origin, after };
-                self.transfer.report_end_of_log(end);
+                self.transfer.report_gap(TransferEvent::OutOfLog(end));
                 window.send(&self.intake, Input::OutOfLog(end)).await
             }
             Frame::Refused { code, detail } => Err(ConnectionError::Refused { code, detail }),

@@ -84,6 +84,11 @@ impl RegionHealth {
         monotonic_ms().saturating_sub(since_ms) > self.stall_ms || self.check_lease().is_err()
     }
 
+    /// Returns true while the storage hangs, or lacks space or file descriptors.
+    pub(crate) fn is_storage_impaired(&self) -> bool {
+        self.is_stalled() || self.disk_space.exhausted().is_some()
+    }
+
     pub(crate) fn impairment(&self) -> Option<Impairment> {
         match self.disk_space.exhausted() {
             _ if self.is_stalled() => Some(Impairment::DiskStalled),

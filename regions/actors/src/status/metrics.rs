@@ -105,6 +105,11 @@ metrics! {
         IntCounter "tombolo_items_forgotten_total" => items_collected;
         /// Size of the received changes that wait for their dependencies.
         UintGauge "tombolo_held_back_bytes" => held_back_bytes;
+        /// Times that a stream of changes stood still here for a minute while a peer was ahead. The region then asks
+        /// that peer again.
+        IntCounter "tombolo_stalls_total" => stalls;
+        /// State transfers that this region has requested because no journal delivered a stalled stream.
+        IntCounter "tombolo_stall_transfers_total" => stall_transfers;
         /// Key ranges compared with a peer at this region's request.
         IntCounter "tombolo_verify_spans_compared_total" => spans_compared;
         /// Items that changed when this region merged a peer's state.

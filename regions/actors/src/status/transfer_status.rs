@@ -4,12 +4,13 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{Notify, mpsc};
-use tombolo_replication::state_transfer::{CausalBound, EndOfLog, TransferProgress};
+use tombolo_replication::state_transfer::coordinator::TransferEvent;
+use tombolo_replication::state_transfer::{CausalBound, TransferProgress};
 use tombolo_storage::PendingTransfer;
 
 use crate::host::watch;
 
-/// The limit of waiting [`EndOfLog`] messages: one for each peer, and some more.
+/// The limit of waiting reports of gaps: one for each peer, and some more.
 const GAPS_MAX: usize = 64;
 
 #[derive(Debug)]
@@ -18,7 +19,7 @@ pub(crate) struct TransferStatus {
     /// True from a start on an empty directory until the region has its cluster's data.
     is_empty: AtomicBool,
     knowledge: Mutex<TransferKnowledge>,
-    gaps: mpsc::Sender<EndOfLog>,
+    gaps: mpsc::Sender<TransferEvent>,
     ended: Notify,
     progress: watch::Sender<Option<TransferProgress>>,
     spool_bytes: AtomicU64,
@@ -36,8 +37,10 @@ pub(crate) struct TransferKnowledge {
 }
 
 impl TransferStatus {
-    /// Restores the status of the last run. Also returns the receiver of the peers' end-of-log reports.
-    pub(crate) fn new(pending: Option<&PendingTransfer>) -> (Arc<Self>, mpsc::Receiver<EndOfLog>) {
+    /// Restores the status of the last run. Also returns the receiver of the reports of gaps.
+    pub(crate) fn new(
+        pending: Option<&PendingTransfer>,
+    ) -> (Arc<Self>, mpsc::Receiver<TransferEvent>) {
         let (gaps, receiver) = mpsc::channel(GAPS_MAX);
         let seen = pending.map(|pending| pending.goal.seen.clone()).unwrap_or_default();
         let is_running = AtomicBool::new(pending.is_some());
@@ -73,11 +76,11 @@ impl TransferStatus {
         self.is_empty.store(false, Ordering::Release);
     }
 
-    /// Reports that a peer's log no longer has changes that are missing here.
-    pub(crate) fn report_end_of_log(&self, end: EndOfLog) {
-        if self.gaps.try_send(end).is_err() {
-            // The peer repeats the report on its next connection.
-            tracing::debug!(peer = %end.peer, "dropped a peer's journal gap notice: too many are queued");
+    /// Reports that the log does not deliver changes that are missing here: it is truncated, or a stream has stalled.
+    pub(crate) fn report_gap(&self, gap: TransferEvent) {
+        if let Err(dropped) = self.gaps.try_send(gap) {
+            // A gap that remains is reported again as a stall.
+            tracing::debug!(gap = ?dropped.into_inner(), "dropped the report of a gap: too many are queued");
         }
     }
 

@@ -21,6 +21,11 @@ impl ChangeHolders {
         self.visible.insert(peer, vector.clone());
     }
 
+    /// Returns the vector of the last heartbeat of `peer`, while it is connected.
+    pub(super) fn vector(&self, peer: RegionId) -> Option<&VersionVector> {
+        self.visible.get(&peer)
+    }
+
     /// Records that the log of `peer` lacks the changes of `origin` after `after`.
     pub(super) fn record_truncation(&mut self, peer: RegionId, origin: ReplicaId, after: u64) {
         self.not_held.entry(origin).or_default().insert(peer, after);

@@ -1,6 +1,7 @@
 //! These tests check the exact outputs of the intake.
 
 mod requests;
+mod stalls;
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! The coordinator drives state transfer from the first report of a truncated log until the region serves
-//! again. It picks donors, schedules retries and detects completion.
+//! The coordinator drives state transfer from the first report of a truncated log or a stall until the region
+//! serves again. It picks donors, schedules retries and detects completion.
 //!
 //! ```text
 //!  OutOfLog ─▶ pull the head ─▶ wait for the log ─▶ Suspend ─▶ Merge, Adopt ─▶ Replay ─▶ goal visible ─▶ End
@@ -18,6 +18,7 @@ mod attempt;
 mod context;
 mod losses;
 mod spooling;
+mod stalls;
 mod steps;
 #[cfg(test)]
 mod tests;
@@ -28,6 +29,8 @@ use tombolo_causality::{RegionId, VersionVector};
 
 use self::attempt::{TransferAttempt, TransferWait};
 pub use self::context::{DonorCandidate, TransferContext};
+use self::stalls::StallBackoff;
+pub use self::stalls::{STALL_MS_MAX, Stall, StallCause};
 pub use self::steps::{AbortReason, TransferAction, TransferEvent};
 use super::truncations::LogTruncations;
 use super::{
@@ -48,6 +51,7 @@ const POLL_INTERVAL_MS: u64 = 1_000;
 #[derive(Debug)]
 pub struct TransferCoordinator {
     truncations: LogTruncations,
+    stall_backoff: StallBackoff,
     streams_max: usize,
     attempt: Option<TransferAttempt>,
     is_suspended: bool,
@@ -73,6 +77,7 @@ impl TransferCoordinator {
         let has_adopted = persisted.as_ref().is_some_and(|(_, goal)| goal.is_adopted);
         Self {
             truncations: LogTruncations::default(),
+            stall_backoff: StallBackoff::default(),
             streams_max,
             attempt: persisted
                 .map(|(from, goal)| TransferAttempt::new(from, StateTransfer::new(goal))),
@@ -152,6 +157,7 @@ impl TransferCoordinator {
             TransferEvent::OutOfLog(end) => {
                 self.truncations.record(end, context.visible, self.streams_max);
             }
+            TransferEvent::Stalled(stall) => self.handle_stall(context, &stall, &mut out),
             TransferEvent::Poll => {}
             TransferEvent::Welcomed(visible) => self.handle_welcome(context, &visible, &mut out),
             TransferEvent::Streams => {
@@ -399,6 +405,7 @@ impl TransferCoordinator {
                     self.lost_since_ms = None;
                     self.merged_donors = None;
                     self.has_adopted = false;
+                    self.stall_backoff.record_end(self.polled_ms);
                     out.push(TransferAction::End);
                 }
             }

@@ -6,6 +6,7 @@ use tombolo_protocol::Frame;
 use tombolo_replication::acknowledgements::PeerContact;
 use tombolo_replication::circuit_breaker::BreakerState;
 use tombolo_replication::clock_skew::ClockSkew;
+use tombolo_replication::state_transfer::coordinator::STALL_MS_MAX;
 
 use super::Link;
 use super::status::StateChange;
@@ -134,6 +135,13 @@ impl Link {
             health.last_heard_ms.is_some_and(|at| now_ms.saturating_sub(at) <= silence_ms_max);
         let closed = health.breaker == BreakerState::Closed;
         heard && closed && !health.paused_by_peer && !self.is_closed()
+    }
+
+    /// Returns true if the peer's log may still arrive: its connection is open, has just ended, or is only paused.
+    pub(crate) fn may_ship(&self) -> bool {
+        let health = self.health();
+        let has_just_ended = health.disconnected_ms().is_some_and(|ms| ms < STALL_MS_MAX);
+        health.is_connected() || has_just_ended || health.paused_by_peer || self.is_paused()
     }
 
     /// Returns true if the peer's settings and the local ones, which name `ours`, disagree on whether the

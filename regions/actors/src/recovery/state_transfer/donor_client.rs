@@ -58,11 +58,10 @@ impl DonorClient {
         let links = self.links.all().into_iter();
         let peer = |link: Arc<Link>| {
             let is_usable = link.is_usable(self.silence_ms_max);
-            DonorCandidate {
-                region: link.peer,
-                is_usable,
-                has: link.progress().known.direct().clone(),
-            }
+            let may_ship = link.may_ship();
+            let known = &link.progress().known;
+            let has = known.direct().clone();
+            DonorCandidate { region: link.peer, replica: known.replica(), is_usable, may_ship, has }
         };
         links.map(peer).collect()
     }

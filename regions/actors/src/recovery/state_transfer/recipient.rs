@@ -10,10 +10,10 @@ use tokio::time::sleep;
 use tombolo_causality::RegionId;
 use tombolo_protocol::limits::STREAMS_MAX;
 use tombolo_protocol::{BatchFrame, Frame};
+use tombolo_replication::state_transfer::PartContent;
 use tombolo_replication::state_transfer::coordinator::{
     TransferAction, TransferContext, TransferCoordinator, TransferEvent,
 };
-use tombolo_replication::state_transfer::{EndOfLog, PartContent};
 use tombolo_replication::{Streams, intake};
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{Exhausted, PendingTransfer, Spool, StorageError, with_causes};
@@ -26,6 +26,7 @@ use crate::host::clock::monotonic_ms;
 use crate::host::watch;
 use crate::leader::intake::{IntakeActor, deliver_to_intake};
 use crate::leader::{ImportError, LeaderActor, RunTransferStep, TransferStep, join_beside};
+use crate::status::health::RegionHealth;
 use crate::status::metrics::RegionMetrics;
 use crate::status::transfer_status::TransferStatus;
 
@@ -42,6 +43,7 @@ pub(crate) struct TransferRecipient {
     pub(crate) donors: Arc<DonorClient>,
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) spool: SpoolOptions,
+    pub(crate) health: Arc<RegionHealth>,
     pub(crate) transfer: Arc<TransferStatus>,
     pub(crate) metrics: Arc<RegionMetrics>,
     pub(crate) leader: Addr<LeaderActor>,
@@ -75,7 +77,7 @@ impl TransferRecipient {
     pub(crate) async fn run(
         mut self,
         pending: Option<PendingTransfer>,
-        gaps: mpsc::Receiver<EndOfLog>,
+        gaps: mpsc::Receiver<TransferEvent>,
     ) {
         let pending = pending.map(|PendingTransfer { from, goal }| (from, goal));
         // The task is essential, so its end stops the region.
@@ -85,7 +87,7 @@ impl TransferRecipient {
     async fn drive(
         &mut self,
         mut machine: TransferCoordinator,
-        mut gaps: mpsc::Receiver<EndOfLog>,
+        mut gaps: mpsc::Receiver<TransferEvent>,
     ) -> Result<core::convert::Infallible, Stopped> {
         let mut in_progress = InProgress::default();
         loop {
@@ -111,7 +113,7 @@ impl TransferRecipient {
         &mut self,
         machine: &TransferCoordinator,
         in_progress: &mut InProgress,
-        gaps: &mut mpsc::Receiver<EndOfLog>,
+        gaps: &mut mpsc::Receiver<TransferEvent>,
     ) -> Result<TransferEvent, Stopped> {
         let InProgress { connection, step, merged_bytes, spool, batch, replay, .. } = in_progress;
         let reads = connection.is_some() && machine.has_room() && *merged_bytes < LONE_PART_BYTES;
@@ -119,7 +121,7 @@ impl TransferRecipient {
         let due = due_ms.map_or(0, |due_ms| due_ms.saturating_sub(monotonic_ms()));
         tokio::select! {
             biased;
-            end = gaps.recv() => end.map(TransferEvent::OutOfLog).ok_or(Stopped),
+            gap = gaps.recv() => gap.ok_or(Stopped),
             done = async { Some(step.as_mut()?.await) }, if step.is_some() => {
                 *step = None;
                 *merged_bytes = 0;
@@ -163,6 +165,7 @@ impl TransferRecipient {
             now_ms: monotonic_ms(),
             starts: knowledge.starts,
             visible: view.vector(),
+            is_impaired: self.health.is_storage_impaired(),
             peers: &peers,
             adoptable: &|head| {
                 let ours = (&view.position().streams, &**view.exceptions());
@@ -181,6 +184,10 @@ impl TransferRecipient {
         in_progress: &mut InProgress,
     ) -> Result<(), Stopped> {
         match action {
+            TransferAction::ReportStall { from, origin } => {
+                self.metrics.stall_transfers.inc();
+                tracing::warn!(donor = %from, %origin, "no journal delivers a stalled stream; asking for a peer's state");
+            }
             TransferAction::Request { from, pull } => {
                 self.request(from, Frame::Pull(pull), in_progress);
             }

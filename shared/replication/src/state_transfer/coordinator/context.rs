@@ -12,8 +12,12 @@ use crate::StreamPosition;
 pub struct DonorCandidate {
     /// Its name.
     pub region: RegionId,
+    /// Its replica on the last connection.
+    pub replica: Option<ReplicaId>,
     /// True if the peer is reachable.
     pub is_usable: bool,
+    /// True if its log may still arrive: its connection is open, has just ended, or is only paused.
+    pub may_ship: bool,
     /// The changes that it has reported.
     pub has: VersionVector,
 }
@@ -27,6 +31,8 @@ pub struct TransferContext<'a> {
     pub starts: u64,
     /// The changes that are visible, or would be if the region were serving.
     pub visible: &'a VersionVector,
+    /// True if the region could not store a transfer now, as on a full disk.
+    pub is_impaired: bool,
     /// All peers, in the order of their names.
     pub peers: &'a [DonorCandidate],
     /// Checks that the streams of a head can be adopted.

@@ -6,6 +6,7 @@ use super::super::{
     AdoptionError, CausalBound, Donor, EndOfLog, PartContent, Pull, PullAll, Pulled, StateHead,
     TransferGoal,
 };
+use super::Stall;
 use crate::StreamPosition;
 use crate::reconciler::UnexpectedResponse;
 
@@ -14,6 +15,8 @@ use crate::reconciler::UnexpectedResponse;
 pub enum TransferEvent {
     /// A peer's log no longer holds changes that are missing here.
     OutOfLog(EndOfLog),
+    /// The log has failed to move a stream.
+    Stalled(Stall),
     /// More changes are visible, or [`super::TransferCoordinator::due_ms`] has passed.
     Poll,
     /// A connection to the donor opened, and the donor has applied this vector.
@@ -52,6 +55,13 @@ pub enum TransferEvent {
 /// An action that the coordinator requests. The caller performs actions in order, without awaiting responses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TransferAction {
+    /// Supervision: a stall starts a transfer.
+    ReportStall {
+        /// The donor.
+        from: RegionId,
+        /// The stream that stands still.
+        origin: ReplicaId,
+    },
     /// Network: send a pull, connecting first if necessary.
     Request {
         /// The donor.

@@ -1,6 +1,7 @@
 //! These tests check when a transfer starts, which donor it uses and how it retries.
 
 mod spooling;
+mod stalls;
 
 use super::super::{AdoptionError, CausalBound, EndOfLog, PartSelector, Pull, StateHead};
 use super::*;
@@ -17,6 +18,7 @@ struct World {
     now_ms: u64,
     starts: u64,
     visible: VersionVector,
+    is_impaired: bool,
     peers: Vec<DonorCandidate>,
     adoptable: Result<(), AdoptionError>,
 }
@@ -25,13 +27,15 @@ impl World {
     fn new(persisted: Option<(RegionId, TransferGoal)>) -> Self {
         let peers = ["a", "b"].map(|name| {
             let has = vector(&[(name, 9)]);
-            DonorCandidate { region: region(name), is_usable: true, has }
+            let replica = Some(replica(name));
+            DonorCandidate { region: region(name), replica, is_usable: true, may_ship: true, has }
         });
         Self {
             coordinator: TransferCoordinator::resume(9, persisted),
             now_ms: 0,
             starts: 0,
             visible: vector(&[("a", 1), ("c", 1)]),
+            is_impaired: false,
             peers: peers.into(),
             adoptable: Ok(()),
         }
@@ -42,8 +46,14 @@ impl World {
         let starts = self.starts;
         let visible = &self.visible;
         let peers = &*self.peers;
-        let context =
-            TransferContext { now_ms, starts, visible, peers, adoptable: &|_| self.adoptable };
+        let context = TransferContext {
+            now_ms,
+            starts,
+            visible,
+            is_impaired: self.is_impaired,
+            peers,
+            adoptable: &|_| self.adoptable,
+        };
         let mut actions = self.coordinator.handle(&context, event);
         // These tests have no connection to close.
         actions.retain(|action| *action != TransferAction::Disconnect(None));
