@@ -58,6 +58,8 @@ mod snapshots;
 mod space_changes;
 #[cfg(test)]
 mod split_groups;
+#[cfg(test)]
+mod stalls;
 mod strategies;
 mod survey;
 #[cfg(test)]

@@ -271,6 +271,12 @@ impl Cluster {
         }
     }
 
+    /// Refuses the dials of `from` to `to`, until the next [`Self::set_cuts`].
+    pub(crate) fn bar(&self, from: RegionIndex, to: RegionIndex) {
+        let _entered = self.runtime.enter();
+        self.wire.bar(from, to);
+    }
+
     /// Returns the frames that all regions send during `work`.
     pub(crate) fn traffic(&mut self, work: impl FnOnce(&mut Self)) -> Traffic {
         self.wire.with(|state| state.network.traffic = Traffic::default());

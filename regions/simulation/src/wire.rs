@@ -311,6 +311,18 @@ impl Wire {
         }
     }
 
+    /// Lets `to` read only so many more `bytes` from each of its connections with `from`, or any number.
+    #[cfg(test)]
+    pub(crate) fn limit_reads(&self, from: RegionIndex, to: RegionIndex, bytes: Option<usize>) {
+        self.with(|state| {
+            for ((connection, of), end) in &state.endpoints {
+                if *of == to && state.network.other_end(*connection, to) == Some(from) {
+                    end.limit_reads(bytes);
+                }
+            }
+        });
+    }
+
     /// Resets a random connection. Returns false if there is none.
     pub(crate) fn reset_any(&self) -> bool {
         let any = self.with(|WireState { network, random, .. }| network.any(random));

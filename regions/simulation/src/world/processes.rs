@@ -295,7 +295,8 @@ impl World {
 
     /// Restarts a region on an empty directory, because peers refuse its changes: they were written without
     /// seeing tombstones that all others have collected. A scenario with forks recovers the changes instead.
-    pub(super) fn reset_outdated_region(&mut self, sender: RegionId) {
+    /// `line` is the log line of the refusal.
+    pub(super) fn reset_outdated_region(&mut self, sender: RegionId, line: &str) {
         let Some(region) = self.env.index_of(sender) else { return };
         // The horizon waits for every member. Only lost data, another process or other members get around it.
         let has_cause = !self.regions_with_lost_data.is_empty()
@@ -306,6 +307,15 @@ impl World {
             let detail =
                 format!("the writes of {sender} are refused, although it has lost nothing");
             return self.env.violations.push(Invariant::I1.violated(detail));
+        }
+        // Peers take the state of a region that only holds the change of another's ended incarnation. A scenario is
+        // too short for that.
+        let names = |author: String| line.contains(&format!(" dot={author}:"));
+        let running = || self.members().filter_map(SimulatedRegion::open);
+        let is_orphaned =
+            !names(sender.to_string()) && !running().any(|it| names(it.replica().to_string()));
+        if is_orphaned && self.env.plan.scenario.is_none() {
+            return;
         }
         // In a healed world, all others may be in state transfers from each other and wait for this region.
         let has_others = self.members().any(|other| other.index != region);
