@@ -3,6 +3,7 @@
 mod failure;
 mod impairment;
 mod request;
+mod warning;
 
 use std::io;
 use std::net::SocketAddr;
@@ -20,6 +21,7 @@ pub use tombolo_replication::request::Shortfall;
 pub use self::impairment::Impairment;
 pub(crate) use self::request::LINK_PAUSED;
 pub use self::request::{ForwardReply, IndexError, Obstacle, RequestError};
+pub use self::warning::ChangeWarning;
 
 /// The reason why a region did not start.
 #[derive(Debug, thiserror::Error)]
@@ -239,6 +241,28 @@ pub enum TableError {
         /// The regions that have not confirmed it.
         regions: Vec<RegionId>,
     },
+    /// The change is applied but not yet confirmed everywhere, which weakens a guarantee.
+    #[error("the change is not yet confirmed by {}; {warning}", names(regions))]
+    Weakened {
+        /// The regions that have not confirmed it.
+        regions: Vec<RegionId>,
+        /// The effect for clients.
+        warning: ChangeWarning,
+    },
+    /// A change of quorums has taken only its first step.
+    #[error(
+        "the table keeps the higher of its old and new quorums until {} catches up; repeat the call",
+        names(regions)
+    )]
+    Unfinished {
+        /// The regions that the second step waits for.
+        regions: Vec<RegionId>,
+    },
+    /// Another call has changed the table between the two steps of a change of quorums.
+    #[error(
+        "a concurrent request changed the table before the new quorums applied; repeat the call"
+    )]
+    Overtaken,
     /// There is no Raft group or no majority without these regions. Nothing was done.
     #[error(
         "still waiting for {} to report earlier table and member changes; retry later",
@@ -274,6 +298,14 @@ pub enum MemberError {
     Pending {
         /// The regions that have not confirmed it.
         regions: Vec<RegionId>,
+    },
+    /// The change is applied but not yet confirmed everywhere, which weakens a guarantee.
+    #[error("the change is not yet confirmed by {}; {warning}", names(regions))]
+    Weakened {
+        /// The regions that have not confirmed it.
+        regions: Vec<RegionId>,
+        /// The effect for clients.
+        warning: ChangeWarning,
     },
     /// The earlier removal of the region to be added is not yet confirmed. Nothing was done.
     #[error("the region's earlier removal is not yet confirmed by {}; retry later", names(regions))]

@@ -8,7 +8,6 @@ use std::sync::{Arc, Weak};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 use tombolo_causality::{RegionId, VersionVector};
-use tombolo_replication::leader::CatalogCommand;
 use tombolo_replication::space::{CopyReport, CopyStatus, MemberFacts, MemberStep, SpaceCopy};
 use tombolo_replication::{MemberAddress, MemberCommand, TableDefinition, Takeover};
 
@@ -239,11 +238,8 @@ fn holds(actors: &Actors, peer: RegionId, changes: &VersionVector) -> bool {
 }
 
 async fn remove_itself(actors: &Actors) -> Result<(), MemberError> {
-    let region = actors.name();
-    actors.cluster().spread_before_removal(region).await?;
     tracing::info!("the remaining members hold all changes of this region; leaving the space");
-    let removal = CatalogCommand::Members(MemberCommand::Remove { region, is_lost: false });
-    actors.members.catalog_order.agree(removal).await?;
+    actors.members.agree_on_removal(actors.name(), false, &actors.replicas).await?;
     Ok(())
 }
 

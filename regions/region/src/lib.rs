@@ -38,6 +38,7 @@ pub use resolvers::Resolvers;
 pub use texts::{TextMetrics, TextWatch, Texts};
 
 // The crates above take these from here, and need no dependency on the actors.
+pub use tombolo_actors::ChangeWarning;
 #[cfg(feature = "planted-bugs")]
 pub use tombolo_actors::planted;
 pub use tombolo_actors::{

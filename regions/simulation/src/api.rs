@@ -212,8 +212,11 @@ impl SimulatedApi {
             ClusterCommand::Table(command) => {
                 match self.region.cluster().call_table(command, ConfirmationScope::Everywhere).await
                 {
+                    Ok(answer) if answer.warning.is_some() => SimulatedReply::Pending,
                     Ok(_) | Err(TableError::Gone) => SimulatedReply::Ordered,
-                    Err(TableError::Pending { .. }) => SimulatedReply::Pending,
+                    Err(TableError::Pending { .. } | TableError::Weakened { .. }) => {
+                        SimulatedReply::Pending
+                    }
                     Err(TableError::Submit(error)) => failed(error.failure()),
                     Err(_) => SimulatedReply::Unreachable,
                 }
@@ -231,7 +234,9 @@ impl SimulatedApi {
             ClusterCommand::Member(command) => {
                 match self.region.cluster().call_members(command).await {
                     Ok(_) => SimulatedReply::Ordered,
-                    Err(MemberError::Pending { .. }) => SimulatedReply::Pending,
+                    Err(MemberError::Pending { .. } | MemberError::Weakened { .. }) => {
+                        SimulatedReply::Pending
+                    }
                     Err(MemberError::Submit(error)) => failed(error.failure()),
                     Err(_) => SimulatedReply::Unreachable,
                 }

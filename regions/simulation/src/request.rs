@@ -97,7 +97,7 @@ pub(crate) enum SimulatedReply {
     },
     /// The command was sequenced and all regions have it.
     Ordered,
-    /// The command was sequenced, but not all regions have confirmed it.
+    /// The command was sequenced, but not all regions have confirmed it, or its answer warns.
     Pending,
     /// The request was refused and never takes effect.
     Refused(ErrorCode),

@@ -43,6 +43,9 @@ pub struct ProblemBody {
     /// The regions that the request waits for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub regions: Option<Vec<String>>,
+    /// For an unconfirmed change of a strategy or of the members: the guarantee that does not hold yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
     /// The size of a quorum that was not met.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub needed: Option<usize>,

@@ -44,7 +44,7 @@ pub struct TableBody {
     /// Former homes that are unavailable. Writes do not wait for them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub deposed: Vec<String>,
-    /// A warning if its read and write quorums do not overlap.
+    /// A warning if its read and write quorums do not overlap, or if the call has changed them without a member.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
 }

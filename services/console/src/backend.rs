@@ -39,6 +39,8 @@ pub struct AdminReply {
     pub status: u16,
     /// The `ETag` header, with its quotes.
     pub etag: Option<String>,
+    /// The `Tombolo-Warning` headers.
+    pub warnings: Vec<String>,
     /// The response body.
     pub body: Vec<u8>,
 }

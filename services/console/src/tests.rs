@@ -60,6 +60,7 @@ impl Backend for Mock {
         Box::pin(future::ready(Ok(AdminReply {
             status,
             etag: None,
+            warnings: Vec::new(),
             body: body.to_string().into(),
         })))
     }

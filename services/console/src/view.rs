@@ -78,6 +78,12 @@ impl Rendered {
         })
     }
 
+    /// Works like [`Self::done`], and adds the `warnings` of the call's answer.
+    pub(crate) fn done_with_warnings(target: &str, text: String, warnings: &[String]) -> Self {
+        let warning = (!warnings.is_empty()).then(|| format!("Warning: {}.", warnings.join("; ")));
+        Self::Done { target: target.into(), notice: SuccessNotice { text, warning } }
+    }
+
     /// A page that shows only `error`, in the section of `path`.
     pub(crate) fn error(path: &str, error: &Error) -> Self {
         let section = NavSection::of(path);

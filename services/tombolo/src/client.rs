@@ -41,6 +41,7 @@ pub(crate) const ANSWER_BYTES_MAX: u64 = 64 << 20;
 
 const SESSION: &str = "tombolo-session";
 const SESSION_LOST: &str = "tombolo-session-lost";
+const WARNING: &str = "tombolo-warning";
 
 /// A REST client that threads can share.
 #[derive(Debug, Default)]
@@ -146,6 +147,8 @@ pub(crate) struct RestReply {
     pub(crate) status: u16,
     /// The body: JSON, or empty.
     pub(crate) body: String,
+    /// The `Tombolo-Warning` headers.
+    pub(crate) warnings: Vec<String>,
     url: String,
 }
 
@@ -291,6 +294,8 @@ impl CliClient {
             url: url.clone(),
             detail: "the body is not UTF-8".to_owned(),
         })?;
-        Ok(RestReply { status, body, url })
+        let warnings = response.headers().get_all(WARNING).iter();
+        let warnings = warnings.map(|text| String::from_utf8_lossy(text.as_bytes()).into_owned());
+        Ok(RestReply { status, body, warnings: warnings.collect(), url })
     }
 }

@@ -250,7 +250,8 @@ impl ForwardedResponse {
                 Ok(ItemResponse::Written(Written { dot, items, holders, is_repeated }))
             }
         };
-        let quorum = |(n, w, r)| Quorum { n, w, r, is_ordered: false, preset: None };
+        let quorum =
+            |(n, w, r)| Quorum { n, w, r, is_ordered: false, preset: None, is_changing: false };
         Ok(Self {
             session: decode_session(wire.session)?,
             lost: wire.lost,

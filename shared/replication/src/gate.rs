@@ -173,11 +173,13 @@ impl TableDefinition {
     pub fn protocol_min(&self) -> u8 {
         let Self { shape, reign, created_with, created_schema, .. } = self;
         let has_preset = shape.strategy != shape.strategy.without_preset();
+        let is_changing = matches!(shape.strategy, Strategy::Quorum(quorum) if quorum.is_changing);
         let has_cuts = reign.forgotten > 0 || reign.ends.iter().any(|end| end.cut.is_some());
         (shape.protocol_min())
             .max(needs(4, has_preset || created_with.is_some() || created_schema.is_some()))
             .max(created_schema.as_deref().map_or(Gate::UNRECORDED, Schema::protocol_min))
             .max(needs(Cut::PROTOCOL_MIN, has_cuts))
+            .max(needs(crate::Quorum::CHANGING_PROTOCOL_MIN, is_changing))
             .max(needs(Self::ADDED_FIELDS_PROTOCOL_MIN, self.first_fields().is_some()))
     }
 }

@@ -5,6 +5,7 @@
 
 mod acks;
 mod quorum;
+mod transition;
 
 use core::fmt;
 
@@ -62,11 +63,21 @@ impl Strategy {
         }
     }
 
-    /// The same strategy with the numbers of its preset, if any, as fixed numbers.
+    /// Its quorums, if it is leaderless.
+    pub fn quorum(self) -> Option<Quorum> {
+        match self {
+            Self::Quorum(quorum) => Some(quorum),
+            Self::MultiLeader | Self::LeaderFollower(_) => None,
+        }
+    }
+
+    /// The same strategy with the numbers of its preset, if any, as fixed numbers, and without the mark of a change.
     #[must_use]
     pub fn without_preset(self) -> Self {
         match self {
-            Self::Quorum(quorum) => Self::Quorum(Quorum { preset: None, ..quorum }),
+            Self::Quorum(quorum) => {
+                Self::Quorum(Quorum { preset: None, is_changing: false, ..quorum })
+            }
             Self::MultiLeader | Self::LeaderFollower(_) => self,
         }
     }

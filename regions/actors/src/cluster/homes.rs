@@ -18,6 +18,7 @@ mod redundancy;
 mod retries;
 mod steps;
 mod stranded;
+mod strategy_change;
 mod takeover;
 
 use std::collections::BTreeMap;

@@ -3,13 +3,16 @@
 //!
 //! Until then it is pending, and a repeated call waits for the same change.
 
+mod removal;
+
 use tombolo_replication::leader::CatalogCommand;
 use tombolo_replication::space::SpaceCommand;
 use tombolo_replication::{Loss, MemberCommand};
 use tombolo_storage::with_causes;
 
 use crate::cluster::catalog_order::{Agreed, CatalogOrder, ConfirmationScope, OrderError};
-use crate::error::MemberError;
+use crate::cluster::replicas::Replicas;
+use crate::error::{ChangeWarning, MemberError};
 
 /// The effect of a membership call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,8 +29,12 @@ pub(crate) struct MemberCalls {
 }
 
 impl MemberCalls {
-    /// Executes a call and waits until all members confirm it.
-    pub(crate) async fn call(&self, command: MemberCommand) -> Result<MemberAnswer, MemberError> {
+    /// Executes a call and waits until all members confirm it. A removal may return a warning.
+    pub(crate) async fn call(
+        &self,
+        command: MemberCommand,
+        replicas: &Replicas,
+    ) -> Result<(MemberAnswer, Option<ChangeWarning>), MemberError> {
         let order = &self.catalog_order;
         if matches!(command, MemberCommand::Remove { region, .. } if region == order.links.own()) {
             order.check_membership()?;
@@ -42,22 +49,35 @@ impl MemberCalls {
             order.agree_on_spaces(SpaceCommand::Lose(region)).await?;
         }
         let noted = self.note_loss(&command).await;
-        let agreed = order.agree(CatalogCommand::Members(command)).await;
+        let is_removal = matches!(command, MemberCommand::Remove { .. });
+        let agreed = if let MemberCommand::Remove { region, is_lost } = command {
+            self.agree_on_removal(region, is_lost, replicas).await
+        } else {
+            let agreed = order.agree(CatalogCommand::Members(command)).await;
+            agreed.map(|agreed| (agreed, None)).map_err(MemberError::from)
+        };
         let may_have_removed = matches!(
             agreed,
-            Ok(Agreed::Done(_)) | Err(OrderError::Elsewhere(_) | OrderError::Undecided(_))
+            Ok((Agreed::Done(_), _))
+                | Err(MemberError::SequencerUnreachable { .. } | MemberError::Undecided { .. })
         );
         if let Some(loss) = noted.filter(|_| !may_have_removed) {
             order.membership_status.losses.withdraw(loss);
         }
-        let (dot, answer) = match agreed? {
+        let (agreed, warning) = agreed?;
+        let (dot, answer) = match agreed {
             Agreed::Done(dot) => (Some(dot), MemberAnswer::Changed),
             Agreed::Unchanged(by) => (by, MemberAnswer::Unchanged),
         };
-        if let Some(dot) = dot {
-            order.confirm(dot, ConfirmationScope::Everywhere).await?;
+        match dot {
+            Some(dot) if is_removal => {
+                let remaining = self.confirm_removal(dot, replicas).await?;
+                return Ok((answer, remaining.or(warning)));
+            }
+            Some(dot) => order.confirm(dot, ConfirmationScope::Everywhere).await?,
+            None => {}
         }
-        Ok(answer)
+        Ok((answer, None))
     }
 
     /// Notes a loss if `command` removes a member that may hold unshipped writes. It is recorded once that member is gone.

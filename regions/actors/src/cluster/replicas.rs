@@ -9,6 +9,7 @@ mod fitness;
 mod followers;
 mod joining;
 mod probes;
+mod removals;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -46,6 +47,8 @@ pub struct Replicas {
     pub(crate) started_with: Arc<VersionVector>,
     /// The last time that a region with amnesia was copying a peer's state, in monotonic ms.
     pub(crate) copied_ms: AtomicU64,
+    /// The epoch of the last list of members whose removals this region has [caught up with](Self::follow_removals).
+    pub(crate) caught_up_epoch: AtomicU64,
     /// The start of the region, in monotonic ms.
     pub(crate) started_ms: u64,
     pub(crate) silence_ms_max: u64,
@@ -85,11 +88,29 @@ impl Replicas {
 
     /// Waits until every member holds all that any member holds now.
     pub(crate) async fn synchronize(&self, deadline: Instant) -> Result<(), Shortfall> {
-        self.spread(self.membership.members().members().len(), deadline).await
+        self.spread(|members| members, deadline).await
     }
 
-    /// Waits until that many `members` hold all that as many hold between them now.
-    pub(crate) async fn spread(&self, members: usize, deadline: Instant) -> Result<(), Shortfall> {
+    /// Waits until a `share` of the members hold all that as many hold between them now. It begins again if the list
+    /// of members changes.
+    pub(crate) async fn spread(
+        &self,
+        share: impl Fn(usize) -> usize,
+        deadline: Instant,
+    ) -> Result<(), Shortfall> {
+        let mut lists = self.membership.watch();
+        loop {
+            lists.mark_seen();
+            let members = share(self.membership.members().members().len());
+            tokio::select! {
+                biased;
+                Ok(()) = lists.changed() => {}
+                held = self.spread_to(members, deadline) => return held,
+            }
+        }
+    }
+
+    async fn spread_to(&self, members: usize, deadline: Instant) -> Result<(), Shortfall> {
         self.read_quorum(None, members, deadline, deadline).await?;
         let applied = self.views.load().vector().clone();
         let is_everywhere =

@@ -13,7 +13,7 @@ use tombolo_replication::leader::{CatalogCommand, TableCommand, TableOperation, 
 use tombolo_replication::{TableDefinition, TableName};
 
 use crate::cluster::catalog_order::{Agreed, CatalogOrder, ConfirmationScope, OrderError};
-use crate::error::{SubmitError, TableError};
+use crate::error::{ChangeWarning, SubmitError, TableError};
 use crate::leader::Recall;
 use crate::status::metrics::RegionMetrics;
 
@@ -26,6 +26,8 @@ pub struct TableAnswer {
     pub existed: bool,
     /// The table after the call, or `None` if it was dropped.
     pub table: Option<Arc<TableDefinition>>,
+    /// The guarantee that the call could not keep, if any.
+    pub warning: Option<ChangeWarning>,
 }
 
 #[derive(Clone, Debug)]
@@ -67,10 +69,10 @@ impl TableCalls {
         }
         let existed = !creates || is_unchanged;
         if drops {
-            return Ok(TableAnswer { dot, existed, table: None });
+            return Ok(TableAnswer { dot, existed, table: None, warning: None });
         }
         let table = self.catalog_order.views.load().catalog().by_name(name.as_str()).cloned();
-        Ok(TableAnswer { dot, existed, table: Some(table.ok_or(TableError::Gone)?) })
+        Ok(TableAnswer { dot, existed, table: Some(table.ok_or(TableError::Gone)?), warning: None })
     }
 
     /// Returns the recorded answer to `request`, if this region has one.
@@ -120,6 +122,6 @@ impl TableAnswer {
             }
             _ => None,
         };
-        Self { dot: entry.dot, existed: answer.existed, table }
+        Self { dot: entry.dot, existed: answer.existed, table, warning: None }
     }
 }

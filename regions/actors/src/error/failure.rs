@@ -115,9 +115,14 @@ impl TableError {
             Self::UpgradeNeeded { regions } => {
                 waiting(ErrorCode::UpgradeNeeded, NotApplied, regions.clone())
             }
-            Self::Pending { regions } => waiting(pending, AppliedLocally, regions.clone()),
+            Self::Pending { regions } | Self::Weakened { regions, .. } => {
+                waiting(pending, AppliedLocally, regions.clone())
+            }
             Self::Unsettled { regions } => waiting(pending, NotApplied, regions.clone()),
-            Self::Undecided { regions } => waiting(pending, Unknown, regions.clone()),
+            Self::Undecided { regions } | Self::Unfinished { regions } => {
+                waiting(pending, Unknown, regions.clone())
+            }
+            Self::Overtaken => waiting(pending, Unknown, Vec::new()),
             Self::SequencerUnreachable { region } => waiting(pending, Unknown, vec![*region]),
             Self::Submit(error) => error.failure(),
         }

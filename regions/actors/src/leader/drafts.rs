@@ -44,6 +44,7 @@ impl Handler<DraftChange> for LeaderActor {
             }
             // A region whose writes are stopped must still be able to remove a member.
             CatalogCommand::Members(_)
+            | CatalogCommand::Remove { .. }
             | CatalogCommand::Space(_)
             | CatalogCommand::CaughtUp { .. }
             | CatalogCommand::Upgrade { .. } => self.commit_error(),

@@ -27,10 +27,10 @@ use tokio::time::{Instant, sleep};
 use tombolo_actors::{RETRY, RequestError, SubmitError};
 use tombolo_causality::RegionId;
 use tombolo_protocol::{ItemRequest, ItemResponse};
-use tombolo_replication::Strategy;
 use tombolo_replication::leader::Slicing;
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{EntryResult, ItemWrite, WriteOptions};
+use tombolo_replication::{Quorum, Strategy};
 
 pub(super) use self::by_key::PlacedWrite;
 pub(super) use self::part::PartMessage;
@@ -72,7 +72,7 @@ impl PartRoute {
             Strategy::MultiLeader => Self::Here(strategy),
             Strategy::LeaderFollower(settings) => Self::Home(settings.home),
             Strategy::Quorum(quorum) => {
-                Self::Here(Strategy::Quorum(quorum.among(members)).without_preset())
+                Self::Here(Strategy::Quorum(Quorum { preset: None, ..quorum.among(members) }))
             }
         }
     }

@@ -81,6 +81,8 @@ pub(super) trait WriteMessage {
 #[derive(Clone, Copy)]
 pub(super) struct WriteRoute<'a> {
     pub(super) strategy: Strategy,
+    /// The tables that it writes.
+    pub(super) tables: &'a [TableId],
     /// The tables, if the strategy has a home.
     pub(super) home_tables: &'a [HomeTable],
     /// The end of all waits for other regions.
@@ -93,7 +95,7 @@ impl<'a> WriteRoute<'a> {
         let strategy = table.shape.strategy;
         let home_tables =
             if strategy.home().is_some() { core::slice::from_ref(table) } else { &[] };
-        Self { strategy, home_tables, deadline }
+        Self { strategy, tables: core::slice::from_ref(&table.id), home_tables, deadline }
     }
 }
 
@@ -117,7 +119,12 @@ impl ClientCall<'_> {
         }
         let sent = if strategy == Strategy::MultiLeader && self.write_concern(strategy) <= 1 {
             self.reserve_change(message).await?;
-            message.submit(self, &[]).await.map(Routing::Here)
+            match message.submit(self, &[]).await {
+                Ok(answer) if self.present_concern(&message.tables()) > 1 => {
+                    Box::pin(self.confirm_late(message, answer)).await
+                }
+                submitted => submitted.map(Routing::Here),
+            }
         } else {
             Box::pin(self.coordinate(strategy, message)).await
         };
@@ -176,7 +183,8 @@ impl ClientCall<'_> {
             // The timeout begins with the first wait for another region.
             deadline = self.start_timeout(message);
         }
-        let route = WriteRoute { strategy, home_tables: &home_tables, deadline };
+        let tables = message.tables();
+        let route = WriteRoute { strategy, tables: &tables, home_tables: &home_tables, deadline };
         let confirmation = match &submitted {
             Ok(answer) => message.confirm(self, route, answer).await?,
             Err(error) if reveals_state(error) => {
@@ -188,6 +196,20 @@ impl ClientCall<'_> {
             Confirmation::Stands => submitted.map(Routing::Here),
             Confirmation::ReignEnded => Ok(Routing::Rerouted),
         }
+    }
+
+    /// Confirms a multi-leader write whose table has got a quorum on the way.
+    async fn confirm_late<M: WriteMessage>(
+        &self,
+        message: &mut M,
+        answer: M::Answer,
+    ) -> Result<Routing<M::Answer>, RequestError> {
+        let tables = message.tables();
+        let strategy = Strategy::MultiLeader;
+        let deadline = self.start_timeout(message);
+        let route = WriteRoute { strategy, tables: &tables, home_tables: &[], deadline };
+        message.confirm(self, route, &answer).await?;
+        Ok(Routing::Here(answer))
     }
 
     fn start_timeout(&self, message: &impl WriteMessage) -> Instant {

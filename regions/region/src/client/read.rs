@@ -136,6 +136,7 @@ impl ClientCall<'_> {
         r: usize,
         deadline: Instant,
     ) -> Result<(), RequestError> {
+        let r = self.region.peers().replicas().regions_to_read(r);
         if r <= 1 && !self.region.peers().replicas().has_amnesia() {
             return Ok(());
         }

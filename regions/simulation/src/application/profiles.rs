@@ -34,7 +34,14 @@ impl Application<'_> {
         let by_tag = [(INDEX.to_owned(), IndexDefinition { fields: vec![tags] })];
         let indexed = Schema { indexes: by_tag.into(), ..Schema::default() };
         let n = self.0.plan.regions;
-        let quorum = Strategy::Quorum(Quorum { n, w: 2, r: n - 1, is_ordered: true, preset: None });
+        let quorum = Strategy::Quorum(Quorum {
+            n,
+            w: 2,
+            r: n - 1,
+            is_ordered: true,
+            preset: None,
+            is_changing: false,
+        });
         let documents = (DataType::Document, ResolverKind::for_type(DataType::Document)[0]);
         self.define(
             PROFILES,

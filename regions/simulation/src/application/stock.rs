@@ -84,7 +84,8 @@ impl<'a> Shop<'a> {
 
     async fn define(&self, random: &mut Random) -> Result<(), Violation> {
         let n = self.application.0.plan.regions;
-        let quorum = Quorum { n, w: 2, r: n - 1, is_ordered: true, preset: None };
+        let quorum =
+            Quorum { n, w: 2, r: n - 1, is_ordered: true, preset: None, is_changing: false };
         let strategy = if self.w > 1 && random.one_in(3) {
             Strategy::Quorum(quorum)
         } else {

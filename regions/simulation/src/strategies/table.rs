@@ -191,5 +191,6 @@ fn any_quorum(plan: &WorldPlan, random: &mut Random) -> Quorum {
     let has_numbers =
         |preset: &Preset| matches!(Quorum::preset(*preset, n), it if (it.w, it.r) == (w, r));
     let preset = Preset::ALL.into_iter().find(has_numbers);
-    Quorum { n, w, r, preset, is_ordered: plan.weakening != Some(Weakening::UnorderedWrites) }
+    let is_ordered = plan.weakening != Some(Weakening::UnorderedWrites);
+    Quorum { n, w, r, preset, is_ordered, is_changing: false }
 }

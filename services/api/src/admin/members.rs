@@ -2,7 +2,6 @@
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use actix_web::http::header::HeaderValue;
 use serde_json::{Map, Value};
 use tombolo_bodies::members::{LossBody, MemberBody, MembersBody, RemovedMemberBody, TransferBody};
 use tombolo_causality::{CollectFew as _, RegionId, VersionVector};
@@ -13,12 +12,12 @@ use tombolo_replication::{Loss, MemberAddress, MemberCommand};
 use tombolo_settings::PeerAddress;
 
 use crate::admin::agreement::{agreement_body, names};
+use crate::http::reply::with_warnings;
 use crate::http::rfc3339;
 use crate::problem::{Problem, excerpt};
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
 use crate::request::definition::strategy::strategy_body;
-use crate::request::guarantees::WARNING;
 
 /// The most tables that a warning names. It must fit a header.
 const NAMED_TABLES_MAX: usize = 50;
@@ -116,9 +115,11 @@ pub(crate) async fn remove(
     let name = request.name()?;
     let region = RegionId::new(&name).ok();
     let region = region.ok_or_else(|| Problem::NoSuchMember { name: excerpt(&name) })?;
-    let command = MemberCommand::Remove { region, is_lost: request.query().flag("lost")? };
-    cx.region.cluster().call_members(command).await?;
-    Ok(with_warnings(cx.responses.no_content(), fragile_tables(cx).as_slice()))
+    let is_lost = request.query().flag("lost")?;
+    let weakened = cx.region.cluster().remove_member(region, is_lost).await?;
+    let weakened = weakened.map(|warning| warning.to_string());
+    let warnings: Vec<_> = fragile_tables(cx).into_iter().chain(weakened).collect();
+    Ok(with_warnings(cx.responses.no_content(), &warnings))
 }
 
 /// Warns of the tables whose fixed numbers need every member, once the joining ones count.
@@ -142,14 +143,6 @@ fn describe_fragile(tables: &[&str], members: usize) -> Option<String> {
             named.join(", ")
         )
     })
-}
-
-/// Adds each warning as a header, unless a peer's text in it does not fit one.
-fn with_warnings(mut response: HttpResponse, warnings: &[String]) -> HttpResponse {
-    for value in warnings.iter().filter_map(|text| HeaderValue::try_from(text).ok()) {
-        response.headers_mut().append(WARNING.clone(), value);
-    }
-    response
 }
 
 /// Parses a new member's name and address. Refuses other fields.

@@ -11,7 +11,7 @@ use tombolo_bodies::tables::{FieldsBody, IndexBody, TableBody, TablesBody};
 use tombolo_causality::{CollectFew as _, RegionId, Session};
 use tombolo_datatypes::JsonText;
 use tombolo_region::{
-    ConfirmationScope, Guarantees, RequestError, SubmitError, TableError, find_table,
+    ChangeWarning, ConfirmationScope, Guarantees, RequestError, SubmitError, TableError, find_table,
 };
 use tombolo_replication::access::Scope;
 use tombolo_replication::leader::{Condition, TableCommand, TableOperation, WriteRefusal};
@@ -21,7 +21,9 @@ use tombolo_replication::{
 };
 
 use self::tag::RegionsTag;
-use crate::http::reply::{set_acks, with_etag, with_global_scope, with_region_scope};
+use crate::http::reply::{
+    set_acks, with_etag, with_global_scope, with_region_scope, with_warnings,
+};
 use crate::problem::Problem;
 use crate::request::ApiRequest;
 use crate::request::conditions;
@@ -101,7 +103,7 @@ pub(crate) async fn get(
     if conditions::is_not_modified(request.headers, &tag) {
         return Ok(with_region_scope(with_etag(cx.responses.not_modified(), &tag)));
     }
-    let response = respond(cx, StatusCode::OK, table)?;
+    let response = respond(cx, StatusCode::OK, table, None)?;
     Ok(if condition.is_some() { with_region_scope(response) } else { response })
 }
 
@@ -136,7 +138,7 @@ pub(crate) async fn write(
         request.context.session.record_write(done.dot);
         let status = if done.existed { StatusCode::OK } else { StatusCode::CREATED };
         let table = done.table.ok_or(TableError::Gone)?;
-        let mut reply = respond(cx, status, &table)?;
+        let mut reply = respond(cx, status, &table, done.warning)?;
         let is_repetition = matches!(kind, CallKind::Repetition);
         set_acks(
             &mut reply,
@@ -262,11 +264,15 @@ fn respond(
     cx: &ApiContext,
     status: StatusCode,
     table: &TableDefinition,
+    warning: Option<ChangeWarning>,
 ) -> Result<HttpResponse, Problem> {
     let regions = cx.regions();
     let regions = names(&regions);
     let tag = RegionsTag::new(&regions).tag(&table.version())?;
-    let response = cx.responses.serialize(status, &table_body(table, &regions));
+    let warning = warning.map(|warning| warning.to_string());
+    let mut body = table_body(table, &regions);
+    body.warning = warning.clone().or(body.warning);
+    let response = with_warnings(cx.responses.serialize(status, &body), warning.as_slice());
     Ok(with_etag(response, &tag))
 }
 

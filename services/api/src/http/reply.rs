@@ -20,6 +20,9 @@ static ACKS: HeaderName = HeaderName::from_static("tombolo-acks");
 /// The scope in which a condition was checked.
 static SCOPE: HeaderName = HeaderName::from_static("tombolo-condition-scope");
 
+/// A guarantee that does not hold, or a change that needs attention.
+pub(crate) static WARNING: HeaderName = HeaderName::from_static("tombolo-warning");
+
 /// Says that a repeated response shows the item's current value.
 static VALUE: HeaderName = HeaderName::from_static("tombolo-value");
 
@@ -191,4 +194,12 @@ pub(crate) fn widen_scope(reply: &mut HttpResponse) {
     if let Some(scope) = reply.headers_mut().get_mut(&SCOPE) {
         *scope = HeaderValue::from_static("global");
     }
+}
+
+/// Adds each warning as a header, unless a peer's text in it does not fit one.
+pub(crate) fn with_warnings(mut response: HttpResponse, warnings: &[String]) -> HttpResponse {
+    for value in warnings.iter().filter_map(|text| HeaderValue::try_from(text).ok()) {
+        response.headers_mut().append(WARNING.clone(), value);
+    }
+    response
 }

@@ -312,7 +312,7 @@ pub(super) static ACCEPT_PATCH: Param =
 pub(super) static ON_EVERY_REPLY: [&Param; 7] = [
     &header(
         "Tombolo-Warning",
-        "A warning: a read may be stale because W + R <= N, or a membership change needs attention.",
+        "A warning: a read may be stale because W + R <= N, or a change of a strategy or of the members needs attention.",
     ),
     &required_header("Cache-Control", "Forbids caches to share the response between clients."),
     &required_header("Vary", "The request headers on which the response depends."),

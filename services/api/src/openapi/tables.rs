@@ -74,7 +74,7 @@ pub(super) fn operations() -> Vec<OperationSpec> {
             .parameters(&[&WRITE, &WRITE_CONDITIONS])
             .body(json_body("One or more fields to change.", "TableAlteration"))
             .reply(
-                json(200, "Every region has applied the change.", "Table").headers(WRITE_HEADERS),
+                json(200, "Every region has the change, and it covers the earlier writes.", "Table").headers(WRITE_HEADERS),
             )
             .problems(&[GUARANTEES, CONCERN, CONDITIONS, JSON_BODY, TABLE_PATH, ALTER])
             .problems(&[TABLE_CHANGE]),

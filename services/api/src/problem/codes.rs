@@ -191,6 +191,7 @@ fn backup_code(error: &RegionBackupError) -> Code {
 fn member_code(error: &MemberError) -> Code {
     match error {
         MemberError::Pending { .. }
+        | MemberError::Weakened { .. }
         | MemberError::RemovalPending { .. }
         | MemberError::Unsettled { .. }
         | MemberError::StillConnected { .. }

@@ -7,12 +7,14 @@ use actix_web::http::ConnectionType;
 use actix_web::http::header::{self, HeaderName, HeaderValue};
 use tombolo_bodies::problem::ProblemBody;
 use tombolo_causality::{CollectFew as _, RegionId};
-use tombolo_region::MemberError;
+use tombolo_region::{ChangeWarning, MemberError, TableError};
 use tombolo_replication::request::{ErrorCode, Failure};
 
 use super::codes::{ProblemEntry, Retry};
 use super::{BadCredential, Problem, ReachedLimit, Shortage, Subject, TableComparison};
-use crate::http::reply::{ResponseHeaders, set_acks, with_global_scope, with_region_scope};
+use crate::http::reply::{
+    ResponseHeaders, set_acks, with_global_scope, with_region_scope, with_warnings,
+};
 
 /// The value of `WWW-Authenticate` for a request without a token (RFC 6750).
 const CHALLENGE: &str = r#"Bearer realm="tombolo""#;
@@ -37,6 +39,7 @@ impl Problem {
         let shortfall = failure.as_ref().and_then(|failure| failure.shortfall.as_ref());
         let regions = failure.as_ref().and_then(|failure| failure.regions.as_deref());
         let comparison = self.comparison();
+        let warning = self.warning().map(|warning| warning.to_string());
         let mut body = ProblemBody {
             r#type: format!("urn:tombolo:problem:{code}"),
             title: title.into(),
@@ -65,6 +68,7 @@ impl Problem {
             differences: comparison.map(|found| found.differences.clone()),
             patch: comparison.and_then(|found| found.patch.clone()),
             etag: comparison.map(|found| found.etag.clone()),
+            warning: warning.clone(),
             ..ProblemBody::default()
         };
         if let Self::OutsideSpace { space, members, urls } = self {
@@ -74,7 +78,8 @@ impl Problem {
         }
         let body = serde_json::to_vec(&body).unwrap_or_default();
         let content_type = HeaderValue::from_static("application/problem+json");
-        let mut reply = responses.reply(status, content_type, body);
+        let mut reply =
+            with_warnings(responses.reply(status, content_type, body), warning.as_slice());
         Shortage::mark(&mut reply, Shortage::of_code(code));
         if retry == Retry::Later {
             let after_ms = match self {
@@ -110,6 +115,15 @@ impl Problem {
 
     pub(super) fn comparison(&self) -> Option<&TableComparison> {
         if let Self::Redefinition { comparison, .. } = self { Some(comparison) } else { None }
+    }
+
+    /// Returns the guarantee that an unconfirmed change could not keep.
+    fn warning(&self) -> Option<ChangeWarning> {
+        match self {
+            Self::Table(TableError::Weakened { warning, .. })
+            | Self::Member(MemberError::Weakened { warning, .. }) => Some(*warning),
+            _ => None,
+        }
     }
 
     /// Returns the shares that a refused decrement has found.
@@ -149,6 +163,7 @@ impl Problem {
         match self {
             Self::Member(
                 MemberError::Pending { regions }
+                | MemberError::Weakened { regions, .. }
                 | MemberError::TooFewCopies { regions }
                 | MemberError::RemovalPending { regions }
                 | MemberError::Undecided { regions }

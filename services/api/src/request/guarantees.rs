@@ -3,16 +3,14 @@
 use core::time::Duration;
 
 use actix_web::HttpResponse;
-use actix_web::http::header::{HeaderName, HeaderValue};
+use actix_web::http::header::HeaderValue;
 use tombolo_region::{ClientContext, Guarantees};
 use tombolo_replication::{Consistency, Quorum};
 
-use crate::http::reply::widen_scope;
+use crate::http::reply::{WARNING, widen_scope};
 use crate::http::vocabulary::CONSISTENCIES;
 use crate::problem::{Problem, excerpt};
 use crate::request::query::Query;
-
-pub(crate) static WARNING: HeaderName = HeaderName::from_static("tombolo-warning");
 
 /// The longest waits that a request can ask for.
 #[derive(Clone, Copy, Debug)]

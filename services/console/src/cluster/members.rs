@@ -101,9 +101,13 @@ pub(super) async fn remove(cx: &Context) -> PageResult {
         let region = cx.required("region")?;
         cx.confirmed(region)?;
         let query = if is_lost(cx) { "?lost=true" } else { "" };
-        cx.send(AdminCall::new("DELETE", format!("/v1/members/{}{query}", url::encode(region))))
-            .await?;
-        Rendered::done("members", format!("{region} is removed."))
+        let call = AdminCall::new("DELETE", format!("/v1/members/{}{query}", url::encode(region)));
+        let reply = cx.send(call).await?;
+        Ok(Rendered::done_with_warnings(
+            "members",
+            format!("{region} is removed."),
+            &reply.warnings,
+        ))
     };
     or_form(attempt.await, confirm_removal(cx)).await
 }

@@ -107,7 +107,10 @@ pub(super) async fn alter(cx: &Context) -> PageResult {
     let name = cx.required("table")?;
     let call = if_match(AdminCall::new("PATCH", Table::target(name)), cx.required("version")?)?;
     match async { cx.send(call.json(&TableForm::submitted(cx).body()?)).await }.await {
-        Ok(_) => Rendered::done("tables", format!("Table {name} was changed.")),
+        Ok(reply) => {
+            let text = format!("Table {name} was changed.");
+            Ok(Rendered::done_with_warnings("tables", text, &reply.warnings))
+        }
         Err(Error::Refused(it)) if is_pending(&it) => Ok(pending(name, "changed", &it)),
         Err(error) => Rendered::refused(alter_form(cx).await, explained(error)),
     }
@@ -142,9 +145,11 @@ fn is_pending(problem: &ProblemBody) -> bool {
 }
 
 fn pending(name: &str, done: &str, problem: &ProblemBody) -> Rendered {
+    let weakened = problem.warning.as_ref().map(|warning| format!(" Warning: {warning}."));
     let warning = format!(
-        "The change is not yet confirmed by {}. A region that is away applies it when it returns.",
-        format::list(problem.regions.as_deref().unwrap_or_default())
+        "The change is not yet confirmed by {}. A region that is away applies it when it returns.{}",
+        format::list(problem.regions.as_deref().unwrap_or_default()),
+        weakened.unwrap_or_default()
     );
     let notice =
         SuccessNotice { text: format!("Table {name} was {done}."), warning: Some(warning) };

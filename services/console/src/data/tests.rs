@@ -63,7 +63,13 @@ impl Backend for Region {
             self.writes.lock().unwrap().push(call);
         }
         let etag = Some("\"v2\"".to_owned());
-        ready(Ok(AdminReply { status, etag, body: body.to_string().into_bytes() })).boxed_local()
+        ready(Ok(AdminReply {
+            status,
+            etag,
+            warnings: Vec::new(),
+            body: body.to_string().into_bytes(),
+        }))
+        .boxed_local()
     }
 }
 

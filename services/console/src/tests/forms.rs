@@ -36,7 +36,7 @@ fn an_unconfirmed_table_is_a_success_only_if_it_is_in_effect() {
         let create = async |outcome| {
             let problem = json!({
                 "status": 503, "code": "definition_pending", "title": "", "detail": "",
-                "outcome": outcome, "regions": ["eu-west"],
+                "outcome": outcome, "regions": ["eu-west"], "warning": "reads may be stale",
             });
             mock.edit(OWN, "tables/t", |it| *it = problem);
             mock.request("/console/tables/new", Some("name=t")).await
@@ -44,7 +44,10 @@ fn an_unconfirmed_table_is_a_success_only_if_it_is_in_effect() {
         assert_eq!(create("unknown").await.status, 503);
         assert!(header(&create("applied_locally").await, "location").ends_with("tables?notice=1"));
         let page = super::text(mock.request("/console/tables?notice=1", None).await);
-        assert_has(&page, &["Table t was created.", "not yet confirmed by eu-west"]);
+        assert_has(
+            &page,
+            &["Table t was created.", "not yet confirmed by eu-west", "reads may be stale"],
+        );
     });
 }
 

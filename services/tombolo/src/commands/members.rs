@@ -167,10 +167,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
                 member = member.with("lost", "true");
             }
             let is_heard = *lost || is_responsive(cx, &admin, region)?;
-            cx.client.send(RestCall::new("DELETE", &admin, member))?;
-            let list =
-                cx.client.send(RestCall::new("GET", &admin, RestTarget::at("/v1/members")))?;
-            warn(&list.read::<MembersBody>()?.warnings);
+            warn(&cx.client.send(RestCall::new("DELETE", &admin, member))?.warnings);
             if !is_heard {
                 let warning = "is unreachable, so its unreplicated writes remain only in its data \
                                directory; `tombolo export-unshipped` lists them";

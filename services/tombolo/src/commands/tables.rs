@@ -61,6 +61,9 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &TablesArgs) -> Result
         TablesSubcommand::Alter(alter) => {
             let call = RestCall::new("PATCH", &cx.options.url, RestTarget::table(&alter.name));
             let reply = cx.client.send(call.json(alteration(alter)?.to_string()))?;
+            for warning in &reply.warnings {
+                print_note(&format!("warning: {}", plain(warning)));
+            }
             show(cx, &reply, None)
         }
         TablesSubcommand::Apply(arguments) => apply::run(cx, arguments),

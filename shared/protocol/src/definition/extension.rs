@@ -26,11 +26,14 @@ enum PresetV3 {
     Balanced,
     WriteHeavy,
     ReadHeavy,
+    /// No preset: the table is between the two steps of a change.
+    Changing,
 }
 
 impl ExtensionV3 {
     pub(super) fn of(table: &TableDefinition) -> Result<Self, FormatViolation> {
         let preset = match table.shape.strategy {
+            Strategy::Quorum(quorum) if quorum.is_changing => Some(PresetV3::Changing),
             Strategy::Quorum(quorum) => quorum.preset.map(PresetV3::from),
             Strategy::MultiLeader | Strategy::LeaderFollower(_) => None,
         };
@@ -56,7 +59,8 @@ impl ExtensionV3 {
     /// Completes a table that was decoded as far as version 2 goes.
     pub(super) fn apply(&self, table: &mut TableDefinition) -> Result<(), DecodeError> {
         if let Strategy::Quorum(quorum) = &mut table.shape.strategy {
-            quorum.preset = self.preset.map(Preset::from);
+            quorum.preset = self.preset.and_then(PresetV3::preset);
+            quorum.is_changing = self.preset == Some(PresetV3::Changing);
         }
         if let Some((strategy, consistency)) = &self.created_with {
             table.created_with = Some(((*strategy).into(), decode_consistency(consistency)?));
@@ -81,12 +85,13 @@ impl From<Preset> for PresetV3 {
     }
 }
 
-impl From<PresetV3> for Preset {
-    fn from(wire: PresetV3) -> Self {
-        match wire {
-            PresetV3::Balanced => Self::Balanced,
-            PresetV3::WriteHeavy => Self::WriteHeavy,
-            PresetV3::ReadHeavy => Self::ReadHeavy,
+impl PresetV3 {
+    fn preset(self) -> Option<Preset> {
+        match self {
+            Self::Balanced => Some(Preset::Balanced),
+            Self::WriteHeavy => Some(Preset::WriteHeavy),
+            Self::ReadHeavy => Some(Preset::ReadHeavy),
+            Self::Changing => None,
         }
     }
 }

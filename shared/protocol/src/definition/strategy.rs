@@ -104,7 +104,7 @@ impl From<StrategyV2> for Strategy {
         match wire {
             StrategyV2::MultiLeader => Self::MultiLeader,
             StrategyV2::Quorum(n, w, r, is_ordered) => {
-                Self::Quorum(Quorum { n, w, r, is_ordered, preset: None })
+                Self::Quorum(Quorum { n, w, r, is_ordered, preset: None, is_changing: false })
             }
             StrategyV2::LeaderFollower(home, acks, failover_after_ms) => {
                 let acks = match acks {

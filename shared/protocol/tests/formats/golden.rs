@@ -6,6 +6,7 @@ mod access;
 mod agreement;
 mod bounded_counters;
 mod changes;
+mod changing_quorums;
 mod documents;
 mod encoded_items;
 mod expiry;
@@ -425,7 +426,10 @@ fn every_golden_file_is_checked() {
     ]);
     let names = names.chain(requests::requests().into_iter().map(|(name, _)| name));
     let names = names.chain(requests::responses().into_iter().map(|(name, _)| name));
-    let names = names.chain([listeners::NAME]).chain(tunnels::NAMES).chain(protocol_6::NAMES);
+    let names = names
+        .chain([listeners::NAME, changing_quorums::NAME])
+        .chain(tunnels::NAMES)
+        .chain(protocol_6::NAMES);
     let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES).chain(texts::NAMES);
     let names = names.chain(pages::NAMES).chain(redis::NAMES).chain(relative::NAMES);
     let names: BTreeSet<_> = names.map(|name| format!("{name}.hex")).collect();

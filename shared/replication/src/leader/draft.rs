@@ -31,6 +31,13 @@ pub enum CatalogCommand {
         /// The version of the list whose members it has caught up with.
         version: (u64, u64),
     },
+    /// Removes a member. It has no effect, and names no change, if the list has changed since `version`.
+    Remove {
+        /// The member.
+        region: RegionId,
+        /// The version of the list whose members hold the earlier writes.
+        version: (u64, u64),
+    },
     /// Records a protocol. It has no effect if a member is missing from `readers`.
     Upgrade {
         /// The protocol.
@@ -91,6 +98,19 @@ impl Leader {
                     MemberDecision::Change(change) => change,
                     MemberDecision::Unchanged(by) => return Ok(CatalogDraft::Unchanged(by)),
                 }
+            }
+            CatalogCommand::Remove { version, .. } if version != members.version() => {
+                return Ok(CatalogDraft::Unchanged(None));
+            }
+            CatalogCommand::Remove { region, .. } => {
+                let removal = MemberCommand::Remove { region, is_lost: false };
+                return self.draft(
+                    now_ms,
+                    stream,
+                    basis,
+                    founding,
+                    CatalogCommand::Members(removal),
+                );
             }
             CatalogCommand::Space(command) => {
                 let written = scratch.allocate_dot(now_ms, None)?;

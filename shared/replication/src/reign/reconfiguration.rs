@@ -92,7 +92,12 @@ impl TableDefinition {
                 }
                 table.shape.strategy =
                     Strategy::LeaderFollower(LeaderFollower { home, ..settings });
-                table.reign.begin(home, takeover);
+                // The table may have become `sync` or `semi_sync` after its last reign was opened. The new home must
+                // then find that reign's writes too, although they may have one copy.
+                let must_wait = takeover == Takeover::Unplanned
+                    && self.shape.strategy.survives_failover()
+                    && self.reign.may_strand(takeover);
+                table.reign.begin(home, if must_wait { Takeover::Planned } else { takeover });
             }
             Reconfiguration::Open(opening) => table.reign.open(opening, settings?),
             Reconfiguration::Depose(regions, left) => {

@@ -52,6 +52,25 @@ fn failed_over(table: &TableDefinition) -> TableDefinition {
 }
 
 #[test]
+fn an_unplanned_failover_during_a_change_to_semi_sync_waits_for_the_earlier_writes() {
+    let semi_sync = Reconfiguration::Strategy(served_by_a(SEMI_SYNC).shape.strategy, None);
+    let was_async = served_by_a(Acks::Async);
+    let homeless = Reconfiguration::Strategy(Strategy::MultiLeader, None);
+    let was_homeless = was_async.reconfigured(homeless).unwrap();
+    let answers_needed = |table: &TableDefinition| {
+        let reign = failed_over(table).reign;
+        reign.answers_needed(reign.takeover.unwrap(), 3)
+    };
+    assert_eq!(answers_needed(&was_async), 1);
+    for before in [was_async, was_homeless] {
+        let changing = before.reconfigured(semi_sync.clone()).unwrap();
+        assert_eq!([answers_needed(&changing), answers_needed(&opened(&changing))], [3, 2]);
+        let forced = changing.reconfigured(Reconfiguration::Home(region("b"), Takeover::Forced));
+        assert_eq!(forced.unwrap().reign.takeover, Some(Takeover::Forced));
+    }
+}
+
+#[test]
 fn nobody_writes_between_two_reigns() {
     let writers =
         |table: &TableDefinition| ["a", "b"].map(|name| table.is_writable_by(replica(name)));

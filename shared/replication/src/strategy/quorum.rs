@@ -20,6 +20,8 @@ pub struct Quorum {
     pub is_ordered: bool,
     /// The preset that W and R follow when N changes. Without one they are fixed numbers.
     pub preset: Option<Preset>,
+    /// True between the two steps of a change of W or R. Acknowledged writes may then have fewer than W copies.
+    pub is_changing: bool,
 }
 
 /// A usual choice of W and R.
@@ -55,14 +57,14 @@ impl Quorum {
             Preset::WriteHeavy => (1, n),
             Preset::ReadHeavy => (n, 1),
         };
-        Self { n, w, r, is_ordered: true, preset: Some(preset) }
+        Self { n, w, r, is_ordered: true, preset: Some(preset), is_changing: false }
     }
 
     /// The quorums once the cluster has `members`.
     ///
     /// A preset follows them: a region catches up before it counts, and earlier writes get their copies
     /// before one is removed. A fixed R rises with each added member, so that it still overlaps the fixed W.
-    /// It does not fall with a removed one, because that may have held a copy.
+    /// It falls again with a removed one, but only to the defined R.
     #[must_use]
     pub fn among(self, members: usize) -> Self {
         if let Some(preset) = self.preset {
@@ -79,7 +81,11 @@ impl Quorum {
 
     /// The regions that a write with its own `w` reads first, the coordinator included.
     pub fn read_before_write(self, w: usize) -> usize {
-        if self.is_ordered && (Self { w, ..self }).overlaps() { self.n - self.w + 1 } else { 1 }
+        if !self.is_ordered || !(Self { w, ..self }).overlaps() {
+            return 1;
+        }
+        let regions = self.n - self.w + 1;
+        if self.is_changing { regions.max(self.r) } else { regions }
     }
 }
 

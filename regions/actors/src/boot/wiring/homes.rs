@@ -35,6 +35,7 @@ impl Wiring<'_> {
             amnesia: has_amnesia.into(),
             started_with: Arc::clone(self.views.load().vector()),
             copied_ms: monotonic_ms().into(),
+            caught_up_epoch: 0.into(),
             started_ms: monotonic_ms(),
             silence_ms_max: ms(self.settings.replication.silence_max),
         })
@@ -66,6 +67,8 @@ impl Wiring<'_> {
         threads.links.run_essential("health reporting task", move || {
             announcer.announce_impairments(heartbeat)
         });
+        let follower = Arc::clone(&replicas);
+        threads.links.run(move || follower.follow_removals());
         if self.transfer.is_empty() {
             let replicas = Arc::clone(&replicas);
             let disk = Arc::clone(disk);

@@ -49,17 +49,22 @@ impl Homes {
         let protocol_min = command.operation.protocol_min_on(table.as_deref());
         self.tables.catalog_order.require(protocol_min).await?;
         self.check_call(&command).await?;
-        let sets_quorums = matches!(&command.operation, TableOperation::Reconfigure(change)
-            if matches!(change.strategy(), Some(Strategy::Quorum(_))));
-        let mut answer = self.tables.call(command, scope).await?;
-        if sets_quorums && scope == ConfirmationScope::Everywhere {
-            // Earlier writes may have too few copies for the new R.
-            let copied =
-                self.replicas.synchronize(Instant::now() + self.tables.catalog_order.wait).await;
-            copied.map_err(|shortfall| TableError::Pending {
-                regions: shortfall.causes.into_keys().collect(),
-            })?;
+        if scope == ConfirmationScope::Everywhere
+            && let TableOperation::Reconfigure(change) = command.operation.clone()
+            && let Some(target) = change.strategy()
+        {
+            return Box::pin(self.change_strategy(command, &change, target)).await;
         }
+        self.execute(command, scope).await
+    }
+
+    /// Executes `command`, and waits until the table's home serves, if it has one.
+    pub(super) async fn execute(
+        &self,
+        command: TableCommand,
+        scope: ConfirmationScope,
+    ) -> Result<TableAnswer, TableError> {
+        let mut answer = self.tables.call(command, scope).await?;
         if let Some(table) = &mut answer.table
             && let Some(home) = table.shape.strategy.home()
         {

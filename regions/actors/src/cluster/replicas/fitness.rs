@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 use tombolo_causality::RegionId;
 use tombolo_protocol::{Probe, ProbeReply};
 
-use super::Replicas;
+use super::{RETRY, Replicas};
 use crate::error::Impairment;
 
 const IMPAIRED: &str = "impaired";
@@ -39,6 +39,25 @@ impl Replicas {
         self.is_usable(region)
             && self.impairment(region).is_none()
             && self.links.get(&region).is_none_or(|link| link.health().is_connected())
+    }
+
+    /// Returns the members that cannot take or ship changes now. One that only refuses its clients' writes can.
+    pub(crate) fn away(&self) -> Vec<RegionId> {
+        let is_present = |region: RegionId| {
+            self.is_usable(region)
+                && !self.is_blocked(region)
+                && self.links.get(&region).is_none_or(|link| link.health().is_connected())
+        };
+        let members = self.membership.members();
+        let regions = members.members().iter().map(|member| member.region);
+        regions.filter(|region| !is_present(*region)).collect()
+    }
+
+    /// Returns once a member is [away](Self::away).
+    pub(crate) async fn until_one_is_away(&self) {
+        while self.away().is_empty() {
+            sleep(RETRY).await;
+        }
     }
 
     /// Returns the time for which a peer has been silent or impaired.

@@ -6,15 +6,13 @@ use std::sync::Arc;
 use tokio::time::{Instant, sleep};
 use tombolo_causality::RegionId;
 use tombolo_protocol::{Purpose, RefusalCode};
-use tombolo_replication::{
-    LossRecords, MemberCommand, Membership, Preset, RemovalConvergence, Strategy, majority,
-};
+use tombolo_replication::{LossRecords, MemberCommand, Membership, RemovalConvergence};
 use tombolo_settings::PeerAddress;
 
 use super::Cluster;
 use crate::cluster::catalog_order::ConfirmationScope;
 use crate::cluster::members::MemberAnswer;
-use crate::error::MemberError;
+use crate::error::{ChangeWarning, MemberError};
 use crate::peers::connection::ConnectionError;
 use crate::peers::handshake::{dial, hello};
 
@@ -76,37 +74,25 @@ impl Cluster<'_> {
 
     /// Adds or removes a member, and waits until all regions concerned confirm it.
     pub async fn call_members(self, command: MemberCommand) -> Result<MemberAnswer, MemberError> {
-        if let MemberCommand::Remove { region, is_lost } = command {
-            self.spread_before_removal(region)
-                .await
-                .or_else(|error| if is_lost { Ok(()) } else { Err(error) })?;
-        }
         if let MemberCommand::Add { region, .. } = command
             && let Some(space) = self.0.settings().space
             && !self.listed_space().is_some_and(|listed| listed.admits(region))
         {
             return Err(MemberError::NotListed { region, space: space.name });
         }
-        self.0.members.call(command).await
+        let (answer, _) = self.0.members.call(command, &self.0.replicas).await?;
+        Ok(answer)
     }
 
-    /// Gives every acknowledged write a majority of the present members, if a `balanced` table relies on it.
-    /// Otherwise two removals could leave a write with fewer copies than the lower R is sure to find.
-    pub(crate) async fn spread_before_removal(self, region: RegionId) -> Result<(), MemberError> {
-        let members = self.members();
-        let is_balanced = |strategy| matches!(strategy, Strategy::Quorum(it) if it.preset == Some(Preset::Balanced));
-        // If two members or fewer remain, a read asks them all, and so finds every write.
-        let is_needed = members.members().len() > 3
-            && members.members().iter().any(|member| member.region == region)
-            && self.0.data().view().catalog().iter().any(|table| is_balanced(table.shape.strategy));
-        if !is_needed {
-            return Ok(());
-        }
-        let deadline = Instant::now() + self.0.members.catalog_order.wait;
-        let spread = self.0.replicas.spread(majority(members.members().len()), deadline).await;
-        spread.map_err(|shortfall| MemberError::TooFewCopies {
-            regions: shortfall.causes.into_keys().collect(),
-        })
+    /// Removes a member like [`Self::call_members`], and returns the guarantee that it could not keep, if any.
+    pub async fn remove_member(
+        self,
+        region: RegionId,
+        is_lost: bool,
+    ) -> Result<Option<ChangeWarning>, MemberError> {
+        let removal = MemberCommand::Remove { region, is_lost };
+        let (_, warning) = self.0.members.call(removal, &self.0.replicas).await?;
+        Ok(warning)
     }
 
     /// Dials `address`. Returns the reason why `region` does not seem to answer there, if there is one.

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use tombolo_actors::{RequestError, Shortfall, WriteAnswer};
 use tombolo_causality::{Dot, RegionId, VersionVector};
 use tombolo_replication::idempotency::RequestIdentity;
-use tombolo_replication::{ItemKey, Strategy, TableDefinition};
+use tombolo_replication::{ItemKey, Strategy, TableDefinition, TableId};
 use tombolo_storage::View;
 
 use super::WriteRoute;
@@ -34,11 +34,9 @@ impl ClientCall<'_> {
         request: Option<RequestIdentity>,
     ) -> Result<Option<Vec<RegionId>>, RequestError> {
         let held = match route.strategy {
-            Strategy::MultiLeader => {
-                self.await_copies(answer.dot, self.write_concern(route.strategy), route.deadline)
-                    .await
+            Strategy::MultiLeader | Strategy::Quorum(_) => {
+                self.await_quorum(route, answer.dot).await
             }
-            Strategy::Quorum(_) => self.await_quorum(route, answer.dot).await,
             Strategy::LeaderFollower(_) => {
                 self.check_not_stranded(&route.home_tables[0], answer).await?;
                 self.await_followers(route, answer.dot).await.map(Some)
@@ -78,6 +76,16 @@ impl ClientCall<'_> {
         })
     }
 
+    /// Returns the highest write concern of `tables` as they are now.
+    ///
+    /// A change of quorums waits for the writes that a region has when it applies the change. A later write may have
+    /// begun under the old W, so each write looks again once it is durable.
+    pub(super) fn present_concern(&self, tables: &[TableId]) -> usize {
+        let view = self.region.data().borrow_view();
+        let present = tables.iter().filter_map(|id| view.catalog().by_id(id));
+        present.map(|table| self.write_concern(table.shape.strategy)).max().unwrap_or(1)
+    }
+
     /// Returns the number of regions that must hold a write. A request cannot go below a home's `acks`.
     pub(in crate::client) fn copies(&self, table: &TableDefinition) -> usize {
         let requested = self.write_concern(table.shape.strategy);
@@ -109,9 +117,10 @@ impl ClientCall<'_> {
     ) -> Result<Option<Vec<RegionId>>, Shortfall> {
         let awaited = self.write_concern(route.strategy);
         let holders = self.await_copies(dot, awaited, route.deadline).await?;
-        // W may have risen with the members meanwhile, and a joining region's own copy does not count.
-        let is_joining = self.region.cluster().members().is_joining(self.region.name());
-        let needed = self.write_concern(route.strategy);
+        // W may have risen meanwhile, and a joining region's own copy does not count for a quorum.
+        let is_joining = route.strategy != Strategy::MultiLeader
+            && self.region.cluster().members().is_joining(self.region.name());
+        let needed = self.present_concern(route.tables);
         if needed <= awaited && !is_joining {
             return Ok(holders);
         }

@@ -31,7 +31,7 @@ pub(crate) fn strategy_body(strategy: Strategy, members: usize) -> StrategyBody 
             }
         }
         Strategy::Quorum(quorum) => {
-            let Quorum { n, w, r, is_ordered, preset } = quorum.among(members);
+            let Quorum { n, w, r, is_ordered, preset, .. } = quorum.among(members);
             StrategyBody::Quorum {
                 n,
                 w,
@@ -128,6 +128,7 @@ fn quorum(requested: &Map<String, Value>, current: Strategy, n: usize) -> Result
         r,
         preset: base.preset.filter(|_| !is_fixed),
         is_ordered: is_ordered.ok_or_else(|| bad("`ordered` must be true or false"))?,
+        is_changing: false,
     })
 }
 

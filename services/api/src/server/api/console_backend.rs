@@ -17,6 +17,7 @@ use super::forwarded::header_map;
 use super::peer_calls::{self, CONSOLE_HEADER, PeerError};
 use super::{Api, RequestHead};
 use crate::http::connections::{ClientConnection, Connections, Via};
+use crate::http::reply::WARNING;
 use crate::http::route::{ListenerKind, Route, SPACES};
 use crate::request::forwarding::to_forward_reply;
 
@@ -88,8 +89,10 @@ async fn perform(
         request.headers.extend(credentials);
         call_local(api, request).await?
     };
+    let warnings = headers.iter().filter(|(name, _)| name == WARNING.as_str());
+    let warnings = warnings.map(|(_, text)| text.clone()).collect();
     let etag = headers.into_iter().find(|(name, _)| name == header::ETAG.as_str());
-    Ok(AdminReply { status, etag: etag.map(|(_, value)| value), body })
+    Ok(AdminReply { status, etag: etag.map(|(_, value)| value), warnings, body })
 }
 
 async fn call_local(api: Api, request: ForwardRequest) -> Result<ForwardReply, CallError> {

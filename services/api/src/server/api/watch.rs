@@ -38,7 +38,7 @@ impl Backend for OwnReports {
             }
             let ForwardReply { status, body, .. } =
                 api.answer_message(get(call.target), Source::Peer).await;
-            Ok(AdminReply { status, etag: None, body })
+            Ok(AdminReply { status, etag: None, warnings: Vec::new(), body })
         })
     }
 }

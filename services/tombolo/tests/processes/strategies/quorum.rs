@@ -79,3 +79,19 @@ fn new_quorums_are_confirmed_once_earlier_writes_have_their_copies() {
     isolate(&cluster, "c");
     assert_eq!(c.value("t", "k"), 1);
 }
+
+#[test]
+fn new_quorums_apply_at_once_while_a_member_is_away_and_the_answer_warns() {
+    let cluster = LocalCluster::start();
+    let [a, _, _] = cluster.all();
+    a.define_with("t", "register", &json!({"mode": "quorum", "preset": "read_heavy"}));
+    isolate(&cluster, "c");
+    let balanced = json!({"strategy": {"mode": "quorum", "preset": "balanced"}});
+    let pending = a.call("PATCH", "/v1/tables/t", Some(&balanced));
+    assert_refused(&pending, 503, "definition_pending", "applied_locally");
+    let warning = pending.header("tombolo-warning").unwrap();
+    assert!(warning.contains("may be stale"), "{warning}");
+    assert_eq!(pending.body["warning"], warning);
+    assert!(pending.body["detail"].as_str().unwrap().contains(warning), "{pending:?}");
+    put(a, "t", "k", &[], 1).expect(201);
+}

@@ -93,8 +93,7 @@ pub(crate) fn ledger_record() -> LedgerRecord {
 
 pub(crate) fn changes() -> Vec<(&'static str, Change)> {
     let mut table = definition(Dot::new(us(), 7), "users", DataType::Register);
-    let preset = Some(Preset::ReadHeavy);
-    table.shape.strategy = Strategy::Quorum(Quorum { n: 3, w: 3, r: 1, is_ordered: true, preset });
+    table.shape.strategy = Strategy::Quorum(Quorum::preset(Preset::ReadHeavy, 3));
     [
         ("change-tentative", tentative_change()),
         ("change-announce", change(12, Body::Announce(vec![void_write().item]))),

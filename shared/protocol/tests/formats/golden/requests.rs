@@ -238,7 +238,14 @@ pub(crate) fn responses() -> Vec<(&'static str, ForwardedResponse)> {
         lost: [(eu(), 7)].into(),
         starts: tombolo_replication::StartRecords::default(),
         is_decided_globally: true,
-        weak_quorum: Some(Quorum { n: 3, w: 1, r: 2, is_ordered: false, preset: None }),
+        weak_quorum: Some(Quorum {
+            n: 3,
+            w: 1,
+            r: 2,
+            is_ordered: false,
+            preset: None,
+            is_changing: false,
+        }),
         result,
     };
     results.map(|(name, result)| (name, response(result))).into()

@@ -65,7 +65,14 @@ pub(crate) fn changes() -> Vec<(&'static str, Change)> {
         altered,
         ..failing_over()
     });
-    let quorum = Strategy::Quorum(Quorum { n: 5, w: 4, r: 2, is_ordered: true, preset: None });
+    let quorum = Strategy::Quorum(Quorum {
+        n: 5,
+        w: 4,
+        r: 2,
+        is_ordered: true,
+        preset: None,
+        is_changing: false,
+    });
     vec![
         ("change-put-in-epoch", Change { stamp: in_epoch(3, 300), ..put(1, "1") }),
         ("change-define-quorum", define(table(quorum, Reign::default()))),

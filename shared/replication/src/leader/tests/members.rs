@@ -91,6 +91,21 @@ fn names(members: &[crate::Member]) -> String {
 }
 
 #[test]
+fn a_removal_holds_only_for_the_list_that_it_names() {
+    let mut a = upgraded("a");
+    decide(&mut a, add("c"));
+    let list = Arc::clone(a.catalog().members().unwrap());
+    let remove = |version| {
+        let command = CatalogCommand::Remove { region: region("b"), version };
+        a.draft(1_000, replica("b"), &VersionVector::new(), &list, command).unwrap()
+    };
+    assert_eq!(remove((0, 0)), CatalogDraft::Unchanged(None));
+    let CatalogDraft::Change(change) = remove(list.version()) else { panic!("no change") };
+    a.apply(&change, no_state).unwrap();
+    assert_eq!(names(a.catalog().members().unwrap().listed()), "ac");
+}
+
+#[test]
 fn an_added_region_counts_once_it_has_caught_up_with_the_present_list() {
     let mut a = upgraded("a");
     decide(&mut a, add("c"));

@@ -290,7 +290,7 @@ error_codes! {
         meaning: "The cluster has its maximum of custom resolvers."
         remedy: "Delete one."
     DefinitionPending("definition_pending", 503, NotApplied | AppliedLocally | Unknown, Transient, "The table change is not confirmed by every region")
-        meaning: "Not every member has confirmed the change. With `applied_locally` it is already in effect."
+        meaning: "Not every member has confirmed the change. With `applied_locally` it is already in effect. A `warning` names a guarantee that does not hold yet."
         remedy: "Retry once the regions in `regions` are reachable."
     UpgradeNeeded("upgrade_needed", 503, NotApplied, Transient, "A member runs an earlier release")
         meaning: "The call needs a feature that a member's release lacks."
