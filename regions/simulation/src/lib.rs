@@ -40,6 +40,8 @@ mod network;
 mod oracle;
 mod plan;
 mod queue;
+#[cfg(test)]
+mod quorum_changes;
 mod random;
 mod recovery;
 mod redis_server;

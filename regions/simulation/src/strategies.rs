@@ -9,6 +9,7 @@
 mod client;
 mod operator;
 mod outage;
+mod quorum_changes;
 mod table;
 
 use core::cell::{Cell, RefCell};
@@ -16,7 +17,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use futures_util::future::{join, join_all};
+use futures_util::future::{join, join_all, join3};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 use tombolo_causality::{RegionId, Session};
@@ -24,6 +25,7 @@ use tombolo_replication::Consistency;
 
 use self::client::TimelineClient;
 use self::operator::Operator;
+use self::quorum_changes::QuorumChanges;
 use self::table::WorkloadTable;
 use crate::Random;
 use crate::application::Application;
@@ -104,14 +106,15 @@ impl StrategiesWorkload {
         let client = |nth| TimelineClient::new(self, nth % self.plan.regions, random.next_u64());
         let mut clients: Vec<_> = (0..count).map(client).collect();
         let work = join_all(clients.iter_mut().map(|client| client.work(&tables)));
+        let mut changes = QuorumChanges::new(self);
         match self.plan.outage {
             Some(outage) => join(work, self.check_outage(outage, &tables)).await.1?,
-            None => drop(join(work, operator.work(&tables)).await),
+            None => drop(join3(work, operator.work(&tables), changes.work(&tables)).await),
         }
         let last = clients.iter_mut().zip(0..self.plan.regions);
         let served = join_all(last.map(|(client, region)| client.finish(region, &tables))).await;
         for ((table, key), timeline) in self.timelines.borrow().iter() {
-            table.check(*key, timeline)?;
+            table.check(*key, &changes.promised(*table, timeline))?;
             let reads = self.bounded_reads.borrow();
             for (_, read) in reads.iter().filter(|(item, _)| *item == (*table, *key)) {
                 let stale =

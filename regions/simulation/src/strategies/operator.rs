@@ -108,7 +108,7 @@ impl<'a> Operator<'a> {
     }
 }
 
-fn call(table: WorkloadTable, operation: TableOperation) -> ClusterCommand {
+pub(super) fn call(table: WorkloadTable, operation: TableOperation) -> ClusterCommand {
     let Ok(name) = TableName::new(table.name()) else { unreachable!("a plain name") };
     ClusterCommand::Table(TableCommand { name, operation, condition: None, request: None })
 }
