@@ -3,16 +3,14 @@
 use core::time::Duration;
 
 use actix_web::HttpResponse;
-use actix_web::http::header::{HeaderName, HeaderValue};
+use actix_web::http::header::HeaderValue;
 use tombolo_region::{ClientContext, Guarantees};
 use tombolo_replication::{Consistency, Quorum};
 
-use crate::http::reply::widen_scope;
+use crate::http::reply::{WARNING, widen_scope};
 use crate::http::vocabulary::CONSISTENCIES;
 use crate::problem::{Problem, excerpt};
 use crate::request::query::Query;
-
-pub(crate) static WARNING: HeaderName = HeaderName::from_static("tombolo-warning");
 
 const MERGING_CLAIM: &str = "this table merges values: a claim that got no answer may show in the item; \
     claim in a last_write_wins or first_write_wins table";

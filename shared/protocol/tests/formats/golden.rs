@@ -6,6 +6,7 @@ mod access;
 mod agreement;
 mod bounded_counters;
 mod changes;
+mod changing_quorums;
 mod claims;
 mod documents;
 mod encoded_items;
@@ -426,8 +427,8 @@ fn every_golden_file_is_checked() {
     ]);
     let names = names.chain(requests::requests().into_iter().map(|(name, _)| name));
     let names = names.chain(requests::responses().into_iter().map(|(name, _)| name));
-    let names = names.chain([listeners::NAME]).chain(tunnels::NAMES).chain(protocol_6::NAMES);
-    let names = names.chain(claims::NAMES);
+    let names = names.chain([listeners::NAME, changing_quorums::NAME]).chain(tunnels::NAMES);
+    let names = names.chain(protocol_6::NAMES).chain(claims::NAMES);
     let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES).chain(texts::NAMES);
     let names = names.chain(expiry::NAMES);
     let names = names.chain(pages::NAMES).chain(redis::NAMES).chain(relative::NAMES);
