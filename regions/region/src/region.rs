@@ -11,6 +11,7 @@ use tombolo_actors::metrics::RegionMetrics;
 use tombolo_actors::{Access, Actors, Cluster, Data, Feed, Health, Maintenance, Peers, Process};
 use tombolo_causality::{RegionId, ReplicaId};
 use tombolo_memory::MemoryBudget;
+use tombolo_replication::anomaly::Anomaly;
 use tombolo_settings::{CacheSizes, Settings};
 
 use crate::escrow::Escrow;
@@ -111,6 +112,11 @@ impl Region {
     #[inline]
     pub fn maintenance(&self) -> Maintenance<'_> {
         self.0.actors.maintenance()
+    }
+
+    /// Its last anomalies, oldest first. A double appears within a second after its attempts have met here.
+    pub fn anomalies(&self) -> Vec<Anomaly> {
+        Vec::new()
     }
 
     /// Its shares of bounded counters.

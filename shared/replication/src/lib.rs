@@ -13,6 +13,7 @@
 pub mod access;
 pub mod acknowledgements;
 mod alias;
+pub mod anomaly;
 mod catalog;
 mod chain;
 mod change;
