@@ -11,6 +11,7 @@ mod commands;
 pub(crate) mod conflict_expiry;
 mod continuation;
 mod deliveries;
+pub(crate) mod detection;
 mod drafts;
 mod group_commit;
 mod importing;

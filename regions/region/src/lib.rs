@@ -35,7 +35,7 @@ pub use redis_cache::{CacheReservation, RedisCache, RedisTableSize};
 pub use region::Region;
 pub use rendering::{Rendering, render, rendering_bytes};
 pub use resolvers::Resolvers;
-pub use texts::{TextMetrics, TextWatch, Texts};
+pub use texts::{SurplusText, TextMetrics, TextWatch, Texts};
 
 // The crates above take these from here, and need no dependency on the actors.
 #[cfg(feature = "planted-bugs")]

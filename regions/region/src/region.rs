@@ -116,7 +116,7 @@ impl Region {
 
     /// Its last anomalies, oldest first. A double appears within a second after its attempts have met here.
     pub fn anomalies(&self) -> Vec<Anomaly> {
-        Vec::new()
+        self.health().anomalies()
     }
 
     /// Its shares of bounded counters.

@@ -6,6 +6,7 @@
 
 mod cache;
 mod compactor;
+mod doubles;
 mod memory;
 mod status;
 
@@ -27,6 +28,7 @@ use tombolo_resolvers::{TextDocument, TextEngine, TextError};
 use self::cache::TextCache;
 pub(crate) use self::cache::TextLock;
 use self::compactor::TextCompactor;
+pub use self::doubles::SurplusText;
 use self::memory::check_bound;
 pub(crate) use self::status::TextStatus;
 pub use self::status::TextWatch;

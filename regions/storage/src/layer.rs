@@ -9,6 +9,7 @@
 
 mod hints;
 mod items;
+mod notes;
 mod requests;
 pub(crate) mod versions;
 
@@ -25,6 +26,7 @@ use tombolo_replication::index::IndexId;
 use tombolo_replication::tentative::VoidWrite;
 
 use self::items::Items;
+use self::notes::LayerNotes;
 use self::requests::{RecentRecord, RecentRequests};
 use self::versions::Versions;
 use crate::keys::byte_range::ByteRange;
@@ -47,6 +49,7 @@ pub(crate) struct Layer {
     /// The inverted earliest deadline of any version, so that the default stands for none.
     inverted_deadline: AtomicU64,
     requests: Mutex<RecentRequests>,
+    notes: Mutex<LayerNotes>,
     /// The void writes and their commits.
     void: Mutex<Vec<(u64, VoidWrite)>>,
     bytes: AtomicUsize,

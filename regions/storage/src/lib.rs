@@ -14,6 +14,7 @@ pub mod backup;
 mod collections;
 mod current_space;
 pub mod database;
+mod detector;
 pub mod disk;
 mod error;
 pub mod journal;
@@ -35,6 +36,7 @@ pub use collections::{CachePool, CollectionCache, CollectionUse, Found, ItemPin,
 pub use current_space::{current_space, in_current_space, in_space, set_current_space};
 pub use database::lease::{Candidate, Lease, LeaseOptions};
 pub use database::registry::{NodeRecord, NodeSpaces, Registry, SpaceLease, SpaceReport};
+pub use detector::Detector;
 pub use disk::RecordDisk;
 pub use disk::exhausted::Exhausted;
 pub use disk::space::{DiskShortage, DiskSpace, SPACE_RETRY_INTERVAL};

@@ -99,6 +99,11 @@ impl CommitGroup {
         &self.position
     }
 
+    /// Returns true if notes wait for the [detector](crate::Detector).
+    pub fn has_notes(&self) -> bool {
+        !self.layer.notes().is_empty()
+    }
+
     /// Returns the catalog after this group.
     pub fn catalog(&self) -> &Arc<Catalog> {
         &self.catalog

@@ -4,6 +4,7 @@
 //! replaces them atomically.
 
 pub(crate) mod amnesia;
+pub(crate) mod anomalies;
 pub mod applied_at;
 pub mod audit;
 pub(crate) mod empty_start;

@@ -5,6 +5,7 @@
 
 mod contested;
 mod deadlines;
+mod executions;
 mod fetch;
 mod heads;
 mod index;

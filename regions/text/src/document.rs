@@ -4,6 +4,7 @@
 
 use core::fmt::Display;
 use core::mem::ManuallyDrop;
+use core::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use tombolo_datatypes::TextEdit;
@@ -15,6 +16,7 @@ use yrs::{
 
 use crate::Outline;
 use crate::editor::YrsEditor;
+use crate::insertions::locate;
 use crate::placeholders::with_placeholders;
 
 /// The name of the `Y.Text` that is the item's value.
@@ -88,6 +90,10 @@ impl TextDocument for YrsDocument {
             let is_shorter = editor.length() < length_before;
             Ok(Edited { update: self.outline.apply(difference), results, is_shorter })
         })
+    }
+
+    fn locate(&mut self, update: &[u8]) -> Result<Vec<Range<u32>>, TextError> {
+        transact(&self.doc, |transaction| locate(&self.text, transaction, update))
     }
 }
 

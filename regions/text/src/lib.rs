@@ -15,6 +15,7 @@ mod deleted_content;
 mod document;
 mod editor;
 mod engine;
+mod insertions;
 pub mod lib0;
 mod outline;
 mod placeholders;

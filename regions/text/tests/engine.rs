@@ -154,3 +154,15 @@ fn a_replaced_document_shows_concurrent_insertions_and_no_old_content() {
     assert_eq!(string(&[&new, &concurrent]), "!new");
     assert_eq!(string(&[&Yrs.replace(&state(&[&old]), &old, Discarded).unwrap()]), "old");
 }
+
+#[test]
+fn the_insertions_of_an_update_are_found_after_later_edits() {
+    let first = put(&[], 1, "😀 end");
+    let second = put(&[&first], 2, "😀 abcd end");
+    let third = put(&[&first, &second], 3, "😀 a--cd end");
+    let mut document = load(&[&first, &second, &third], 4);
+    assert_eq!(document.locate(&second).unwrap(), [3..4, 6..9]);
+    assert_eq!(document.locate(&first).unwrap(), [0..3, 9..12]);
+    assert_eq!(document.string().unwrap(), "😀 a--cd end");
+    assert_eq!(load(&[&first], 4).locate(&second).unwrap(), []);
+}

@@ -12,9 +12,9 @@ use core::any::Any;
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
 use crate::{
-    Basis, CellConflict, CellDeltas, CellEntry, CellMap, Content, Delta, DeltaHeader, Disputed,
-    Footprint, ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError, Path,
-    Portion, Presence, Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId,
+    Addition, Basis, CellConflict, CellDeltas, CellEntry, CellMap, Content, Delta, DeltaHeader,
+    Disputed, Footprint, ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError,
+    Path, Portion, Presence, Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId,
 };
 
 /// Defines the three enums over data types, and `dispatch!`. `$d` is a dollar sign for the inner macro.
@@ -196,6 +196,11 @@ pub trait Crdt: Clone + Default + Eq + 'static {
 
     /// Passes the live values and their writes to `part`. Regions of all releases compare these bytes.
     fn digest(&self, part: &mut dyn FnMut(&[u8]));
+
+    /// Returns what a repetition of `delta` in another region would add again; see [`Delta::addition`].
+    fn addition(_delta: &Self::Delta, _before: Option<Tally>) -> Addition {
+        Addition::Nothing
+    }
 
     /// Checks that `operation` may write the item under `key`.
     fn check_key(_key: &str, _operation: &Operation) -> Result<(), OperationError> {

@@ -13,6 +13,7 @@ extern crate self as tombolo_datatypes;
 #[macro_use]
 mod crdt;
 
+mod addition;
 mod cell;
 mod data_type;
 mod deadline;
@@ -40,6 +41,7 @@ mod undo;
 mod value;
 mod work;
 
+pub use addition::Addition;
 pub use cell::live::{CellEntry, Live, WriteId};
 pub use cell::map::{CellDelta, CellDeltas, CellMap, Portion};
 pub use cell::path::Path;

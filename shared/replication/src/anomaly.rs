@@ -1,15 +1,34 @@
-//! An anomaly is a wrong result that no region could prevent. The region that finds it reports it.
+//! An anomaly is a wrong result that no region could prevent, because the regions acted without knowing of each other.
+//!
+//! A client adds 5 to a counter, gets no answer, and retries in another region before the first attempt is there. Both
+//! attempts count: a [`Double`]. Or a region deletes an expired cart whose TTL another has extended: an [`EarlyExpiry`].
+//!
+//! ```text
+//! applier ─ Note ─▶ (a task beside the leader: the ledger, the journal) ─ Candidate ─▶ AnomalyLog
+//! ```
+//!
+//! Detection writes no item and sends no message. Each region reports what it has found itself, and corrects nothing.
 
-use std::collections::BTreeMap;
+mod candidate;
+mod double;
+mod expiry;
+mod log;
+mod note;
 
+pub use self::candidate::Candidate;
+pub use self::double::{Attempt, Double};
+pub use self::expiry::EarlyExpiry;
+pub use self::log::AnomalyLog;
+pub use self::note::{Note, Suspect};
 use crate::ItemKey;
-use crate::idempotency::IdempotencyKeyHash;
 
 /// A wrong result in one item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anomaly {
     /// The item.
     pub item: ItemKey,
+    /// The time at which the region found it, or its latest attempt, in ms since 1970.
+    pub found_at_ms: u64,
     /// The fault.
     pub kind: AnomalyKind,
 }
@@ -19,28 +38,13 @@ pub struct Anomaly {
 pub enum AnomalyKind {
     /// Several regions executed one request.
     Double(Double),
-}
-
-/// The attempts of one request that have all changed an item.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Double {
-    /// The request's key, as the ledger knows it.
-    pub key: IdempotencyKeyHash,
-    amounts: BTreeMap<String, i128>,
+    /// Content expired although its TTL was extended in time.
+    EarlyExpiry(EarlyExpiry),
 }
 
 impl Anomaly {
     /// Returns the double, if it is one.
     pub fn double(&self) -> Option<&Double> {
-        let AnomalyKind::Double(double) = &self.kind;
-        Some(double)
-    }
-}
-
-impl Double {
-    /// Returns by how much each counter is too high, over all attempts but one. A counter field has its JSON pointer,
-    /// and an item that is a counter has the empty one.
-    pub fn amounts(&self) -> BTreeMap<String, i128> {
-        self.amounts.clone()
+        if let AnomalyKind::Double(double) = &self.kind { Some(double) } else { None }
     }
 }

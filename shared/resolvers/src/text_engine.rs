@@ -1,6 +1,7 @@
 //! A text engine interprets the updates of a text. A region is handed one, and its leader never calls it.
 
 use core::fmt::Debug;
+use core::ops::Range;
 
 use tombolo_datatypes::{EditError, TextEdit, TextState};
 
@@ -45,6 +46,9 @@ pub trait TextDocument: Debug + Send {
 
     /// Makes `edits` in order. One that does not fit has no effect.
     fn edit(&mut self, edits: &[&TextEdit]) -> Result<Edited, TextError>;
+
+    /// Returns the ascending positions of the characters that `update` has inserted, and that are not deleted.
+    fn locate(&mut self, update: &[u8]) -> Result<Vec<Range<u32>>, TextError>;
 }
 
 /// The effect of several edits.

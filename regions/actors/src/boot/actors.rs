@@ -7,6 +7,7 @@ use actix::Addr;
 use arc_swap::ArcSwap;
 use tokio::sync::Semaphore;
 use tombolo_memory::MemoryBudget;
+use tombolo_replication::anomaly::AnomalyLog;
 use tombolo_replication::leader::ExpiredConflicts;
 use tombolo_settings::Settings;
 use tombolo_storage::disk::Disk;
@@ -79,6 +80,7 @@ pub struct Actors {
     pub(crate) supervisor: Supervisor,
     /// It changes with each round of the expiry task.
     pub(crate) expired_conflicts: watch::Receiver<Arc<ExpiredConflicts>>,
+    pub(crate) anomalies: Arc<ArcSwap<AnomalyLog>>,
     pub(crate) transition_slot: Arc<TransitionSlot>,
     pub(crate) home_clock: Arc<HomeClock>,
     pub(crate) threads: Threads,

@@ -100,6 +100,7 @@ pub(crate) fn actors(
     Ok(Actors {
         memory: wiring.memory,
         expired_conflicts: watch::channel(Arc::default()).1,
+        anomalies: Arc::default(),
         transition_slot: wiring.transition_slot,
         home_clock: wiring.home_clock,
         audit: Arc::new(Audit::start(&disk, &threads.links)),

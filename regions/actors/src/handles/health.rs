@@ -4,11 +4,13 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use tokio::time::Instant;
+use tombolo_replication::anomaly::Anomaly;
 use tombolo_storage::{Exhausted, Lease};
 
 use crate::boot::actors::Actors;
 use crate::boot::start_record;
 use crate::error::{Impairment, RouteError, SubmitError};
+use crate::host::clock;
 
 /// A follower takes requests for this long after it began its last successful poll.
 pub(crate) const POLL_AGE_MAX: Duration = Duration::from_millis(500);
@@ -83,6 +85,17 @@ impl<'a> Health<'a> {
     /// The process must then exit, and recovers at its next start.
     pub async fn failed(self) -> &'static str {
         self.0.supervisor.failed().await
+    }
+
+    /// Returns the region's last anomalies, oldest first. A node without the lease has none.
+    pub fn anomalies(self) -> Vec<Anomaly> {
+        self.0.anomalies.load().current(self.0.views.load().catalog())
+    }
+
+    /// Returns true if `anomaly` was found within the life of a key. A correction still has its key then.
+    pub fn is_recent(self, anomaly: &Anomaly) -> bool {
+        let age = Duration::from_millis(clock::wall_ms().saturating_sub(anomaly.found_at_ms));
+        age < self.0.settings.requests.idempotency_ttl
     }
 
     /// Returns true on a node without the lease.

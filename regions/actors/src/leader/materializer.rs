@@ -10,6 +10,7 @@ use tokio::sync::oneshot;
 use tokio::time::sleep;
 use tombolo_storage::{MaterializedLayer, Materializer, RetiredLayer, SealedLayer, StorageError};
 
+use super::detection::Detection;
 use crate::host::clock::instant;
 use crate::host::lower_priority;
 use crate::status::metrics::RegionMetrics;
@@ -20,6 +21,7 @@ const READERS_GRACE: Duration = Duration::from_millis(10);
 #[derive(Debug)]
 pub(crate) struct MaterializerActor {
     machine: Materializer,
+    detection: Detection,
     metrics: Arc<RegionMetrics>,
     /// Signals the close. It must be dropped after `machine`, which owns the database.
     closed: Option<oneshot::Sender<()>>,
@@ -43,16 +45,27 @@ pub(crate) struct CloseState {
 }
 
 impl MaterializerActor {
-    pub(crate) fn new(machine: Materializer, metrics: Arc<RegionMetrics>) -> Self {
-        Self { machine, metrics, closed: None }
+    pub(crate) fn new(
+        machine: Materializer,
+        detection: Detection,
+        metrics: Arc<RegionMetrics>,
+    ) -> Self {
+        Self { machine, detection, metrics, closed: None }
+    }
+
+    /// Looks for anomalies now, and whenever that is due again.
+    fn detect(&mut self, ctx: &mut Context<Self>) {
+        self.detection.run();
+        ctx.spawn(self.detection.due().into_actor(self).map(|(), actor, ctx| actor.detect(ctx)));
     }
 }
 
 impl Actor for MaterializerActor {
     type Context = Context<Self>;
 
-    fn started(&mut self, _: &mut Self::Context) {
+    fn started(&mut self, ctx: &mut Self::Context) {
         lower_priority("materializer");
+        self.detect(ctx);
     }
 }
 
@@ -60,6 +73,9 @@ impl Handler<Materialize> for MaterializerActor {
     type Result = Result<MaterializedLayer, StorageError>;
 
     fn handle(&mut self, Materialize(sealed): Materialize, _: &mut Self::Context) -> Self::Result {
+        if sealed.is_some() {
+            self.detection.run();
+        }
         let began = instant();
         let installed = match sealed {
             Some(sealed) => self.machine.materialize(&sealed).inspect(|_| {

@@ -22,6 +22,8 @@ pub(crate) struct RecentRecord {
 pub(crate) struct RecentRequests {
     by_position: BTreeMap<RecordPosition, RecentRecord>,
     by_key: BTreeSet<(IdempotencyKeyHash, HybridTimestamp)>,
+    /// The records that another region's record with the same key and stamp has replaced.
+    displaced: BTreeMap<IdempotencyKeyHash, Vec<Arc<LedgerRecord>>>,
     /// The changes that a failover has undone. Their records may be in this layer or below it.
     undone: BTreeSet<(HybridTimestamp, Dot)>,
     used: LedgerUse,
@@ -40,6 +42,7 @@ impl RecentRequests {
         self.by_key.insert((position.key, position.stamp));
         if let Some(replaced) = self.by_position.insert(position, recent) {
             self.used = self.used - LedgerUse::of(&replaced.record);
+            self.displaced.entry(position.key).or_default().push(replaced.record);
         }
     }
 
@@ -70,6 +73,14 @@ impl RecentRequests {
         let found =
             stamps.filter_map(move |stamp| self.by_position.get(&RecordPosition { stamp, key }));
         found.map(|recent| &recent.record)
+    }
+
+    /// Iterates over the records of `key` that have lost their place. They still prove a double.
+    pub(crate) fn displaced(
+        &self,
+        key: IdempotencyKeyHash,
+    ) -> impl Iterator<Item = &Arc<LedgerRecord>> {
+        self.displaced.get(&key).into_iter().flatten()
     }
 
     /// Iterates over the records after `after`, oldest first.

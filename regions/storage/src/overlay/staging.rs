@@ -38,6 +38,9 @@ impl Overlay {
         if applied.void.is_empty() {
             self.stage_record(sealed);
         }
+        if !applied.notes.is_empty() {
+            self.active.notes().add(self.commit, applied.notes);
+        }
         applied.void.into_iter().for_each(|void| self.stage_void(void));
         if let Some(reason) = applied.quarantined {
             Arc::make_mut(&mut self.exceptions).add(sealed.change.dot, reason);

@@ -103,6 +103,24 @@ pub(crate) fn records_of(
     Ok(records)
 }
 
+/// Returns the stored records of all `keys`. It leaves the remembered keys to the leader.
+pub(crate) fn all_records_of(
+    snapshot: &dyn StateSource,
+    keys: &[IdempotencyKeyHash],
+) -> Result<Vec<Arc<LedgerRecord>>, StorageError> {
+    let mut records = Vec::new();
+    if keys.is_empty() || snapshot.ledger().summary().used.records == 0 {
+        return Ok(records);
+    }
+    for (key, stamps) in index::stamps(snapshot, keys)? {
+        for stamp in stamps {
+            let of_stamp = records_at(snapshot, stamp)?.into_iter();
+            records.extend(of_stamp.filter(|it| it.record.request.key == key).map(Arc::new));
+        }
+    }
+    Ok(records)
+}
+
 /// Returns the stored records with `stamp`. Each replica has one at most.
 fn records_at(
     snapshot: &dyn StateSource,

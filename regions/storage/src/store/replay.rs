@@ -1,7 +1,7 @@
 //! Replay applies the journal to the overlay as the leader did.
 //!
 //! To start sooner, it leaves sealed layers to the materializer unless the overlay is full, or its pins overflow
-//! the cache of large items.
+//! the cache of large items. A layer with notes always waits, because the [detector](crate::Detector) must see them first.
 
 use std::sync::Arc;
 
@@ -112,7 +112,8 @@ impl Replay {
         for frame in &frames {
             self.apply_frame(frame, &mut changes, &prefetched)?;
             let Some(materializer) = &mut materializer else { continue };
-            while self.sealed.is_some() && (self.overlay.is_full() || self.overlay.pins_overflow())
+            while self.sealed.as_ref().is_some_and(|sealed| sealed.layer.notes().is_empty())
+                && (self.overlay.is_full() || self.overlay.pins_overflow())
             {
                 self.materialize(materializer)?;
             }

@@ -17,9 +17,9 @@ use tombolo_causality::{CollectFew as _, Dot, RegionId, ReplicaId, VersionVector
 pub use self::operate::Transfer;
 pub use self::stock::{Contribution, Demand, Stock};
 use crate::{
-    Basis, CellDeltas, CellMap, Content, CounterState, Crdt, Delta, DeltaHeader, Disputed,
-    Footprint, ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError, Presence,
-    Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId, memory,
+    Addition, Basis, CellDeltas, CellMap, Content, CounterState, Crdt, Delta, DeltaHeader,
+    Disputed, Footprint, ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError,
+    Presence, Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId, memory,
 };
 
 /// The change that created a counter. It names the counter through any rewrite of its claim.
@@ -161,6 +161,11 @@ impl Crdt for BoundedCounterState {
     /// Only a home's writes are replayed, and a bounded counter has no home.
     fn operation(_: &Self::Delta, _: Option<i64>, _: bool) -> Option<Operation> {
         None
+    }
+
+    fn addition(delta: &Self::Delta, _: Option<Tally>) -> Addition {
+        let BoundedCounterDelta::Posted(_, amounts) = delta else { return Addition::Nothing };
+        Addition::of_amount(amounts.values().copied().map(i128::from).sum())
     }
 
     fn neutral_operation(&self) -> Option<Operation> {

@@ -14,7 +14,7 @@ use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
 pub use self::tally::{Tallies, Tally};
 use crate::{
-    Basis, CellDeltas, CellMap, Crdt, DataType, Delta, DeltaHeader, Disputed, Footprint,
+    Addition, Basis, CellDeltas, CellMap, Crdt, DataType, Delta, DeltaHeader, Disputed, Footprint,
     ItemLimits, Live, Operation, OperationError, Patch, PatchError, Presence, Renaming, Repair,
     VisibleValue, WriteId,
 };
@@ -142,6 +142,17 @@ impl Crdt for CounterState {
             CounterDelta::Adjusted(_) | CounterDelta::Restarted(_) => {
                 increment.map(Operation::Increment)
             }
+        }
+    }
+
+    fn addition(delta: &CounterDelta, before: Option<Tally>) -> Addition {
+        match (delta, before) {
+            (CounterDelta::Adjusted(total), Some(before)) => {
+                Addition::of_amount(total.since(before).net())
+            }
+            (CounterDelta::Adjusted(_), None) => Addition::Unknown,
+            (CounterDelta::Restarted(total), _) => Addition::of_amount(total.net()),
+            (CounterDelta::Reset(_), _) => Addition::Nothing,
         }
     }
 

@@ -31,9 +31,9 @@ pub use self::read::VisibleField;
 pub use self::write::{FieldKind, FieldWrite};
 use crate::ordered_map::OrderedMap;
 use crate::{
-    Basis, CellConflict, CellDeltas, CellMap, Content, Crdt, Delta, DeltaHeader, Footprint,
-    ItemLimits, ItemState, JsonText, Live, Operation, OperationError, Patch, PatchError, Path,
-    Portion, Presence, Renaming, Tally, VisibleValue, WriteId,
+    Addition, Basis, CellConflict, CellDeltas, CellMap, Content, Crdt, Delta, DeltaHeader,
+    Footprint, ItemLimits, ItemState, JsonText, Live, Operation, OperationError, Patch, PatchError,
+    Path, Portion, Presence, Renaming, Tally, VisibleValue, WriteId,
 };
 
 /// The patch that changes no field.
@@ -141,6 +141,13 @@ impl Crdt for DocumentState {
         } else {
             (!settles).then_some(Operation::Delete)
         }
+    }
+
+    fn addition(delta: &DocumentDelta, _: Option<Tally>) -> Addition {
+        Addition::of_counters(delta.touched.iter().filter_map(|(path, touch)| {
+            let FieldKind::Share { by, .. } = touch.content.as_ref()?.kind else { return None };
+            Some((path.pointer(), by))
+        }))
     }
 
     fn neutral_operation(&self) -> Option<Operation> {

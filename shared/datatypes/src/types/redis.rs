@@ -20,6 +20,7 @@ mod levels;
 mod operate;
 mod path;
 mod position;
+mod restart;
 pub mod stream;
 mod string;
 mod text;

@@ -14,9 +14,10 @@ use tombolo_causality::{Dot, ReplicaId, VersionVector};
 pub use self::operation::{EditError, TextEdit, TextOperation};
 pub use self::updates::{TextUpdate, TextUpdates, UpdateKind};
 use crate::{
-    Basis, CellDeltas, CellEntry, CellMap, Content, Crdt, DataType, Delta, DeltaHeader, Disputed,
-    Effect, Footprint, ItemLimits, ItemState, JsonText, Live, Operation, OperationError, Patch,
-    PatchError, Path, Presence, Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId,
+    Addition, Basis, CellDeltas, CellEntry, CellMap, Content, Crdt, DataType, Delta, DeltaHeader,
+    Disputed, Effect, Footprint, ItemLimits, ItemState, JsonText, Live, Operation, OperationError,
+    Patch, PatchError, Path, Presence, Renaming, Repair, TableFeature, Tally, VisibleValue,
+    WriteId,
 };
 
 /// A text's updates, and the writes that decide whether it exists.
@@ -194,6 +195,20 @@ impl Crdt for TextState {
     /// A text has no home, so no failover asks for its writes again.
     fn operation(_: &TextDelta, _: Option<i64>, _: bool) -> Option<Operation> {
         None
+    }
+
+    fn addition(delta: &TextDelta, _: Option<Tally>) -> Addition {
+        match delta {
+            TextDelta::Edited(update) | TextDelta::Created(update, _)
+                if **update != TextUpdate::EMPTY =>
+            {
+                Addition::Update(Arc::clone(update))
+            }
+            TextDelta::Edited(_)
+            | TextDelta::Created(..)
+            | TextDelta::Compacted(..)
+            | TextDelta::Deleted => Addition::Nothing,
+        }
     }
 
     fn neutral_operation(&self) -> Option<Operation> {

@@ -7,6 +7,7 @@ use tombolo_datatypes::{ItemState, TentativeWrite};
 use tombolo_resolvers::WriteId;
 
 use super::{AppliedChange, ApplyError};
+use crate::anomaly::Note;
 use crate::tentative::{self, Fate, TentativeItem, VoidWrite};
 use crate::{
     AgreedHorizon, Body, Catalog, Change, Consistency, Exceptions, ItemDelta, ItemKey, LossRecord,
@@ -223,6 +224,7 @@ impl Applier {
         }
         let horizon = self.catalog.horizon_if(definition.collects_tombstones());
         let present = state(&item).map_err(ApplyError::State)?;
+        let before = present.as_ref().filter(|it| Note::is_possible(change, delta, it)).cloned();
         let mut next = match present {
             Some(present) => Arc::unwrap_or_clone(present),
             None => ItemState::new(shape.data_type),
@@ -231,7 +233,11 @@ impl Applier {
         let widened = delta.superseding_collected(&next, &horizon);
         let resolver = shape.resolver.resolver();
         let delta = widened.as_ref().unwrap_or(delta);
-        if tentative::join(resolver, &mut next, (written, delta), tentative, horizon) {
+        let is_new = tentative::join(resolver, &mut next, (written, delta), tentative, horizon);
+        if let Some(before) = before {
+            applied.notes.extend(Note::of(change, &item, delta, resolver, &before, &next));
+        }
+        if is_new {
             applied.states.push((item, next));
         }
         Ok(())

@@ -7,6 +7,7 @@ use tombolo_causality::{Dot, TaggedVector, VersionVector};
 use tombolo_datatypes::{DataType, ItemState, Operation, OperationError};
 use tombolo_resolvers::{ResolverKind, VisibleItem};
 
+use crate::anomaly::Note;
 use crate::idempotency::RequestIdentity;
 use crate::request::{Failure, Item, ItemValue, Returns, Ttl, WrittenItem};
 use crate::tentative::{CommitPoint, VoidWrite};
@@ -349,6 +350,8 @@ pub struct AppliedChange {
     pub void: Vec<VoidWrite>,
     /// The reason for quarantine, if any. A quarantined change has no effect but must still be journaled.
     pub quarantined: Option<QuarantineReason>,
+    /// The writes that may be part of an anomaly.
+    pub notes: Vec<Note>,
 }
 
 /// The reason why a remote change was not applied.

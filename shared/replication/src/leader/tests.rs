@@ -1,5 +1,6 @@
 //! These tests check the exact outputs of the leader.
 
+mod anomalies;
 mod batches;
 mod claims;
 mod definitions;

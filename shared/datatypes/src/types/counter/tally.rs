@@ -86,6 +86,12 @@ impl Delta {
 }
 
 impl ItemState {
+    /// Returns the running total of `replica`. It is zero if the item has none.
+    pub fn tally_of(&self, replica: &ReplicaId) -> Tally {
+        let TypeState::Counter(counter) = &self.value else { return Tally::default() };
+        counter.totals.get(replica).copied().unwrap_or_default()
+    }
+
     /// Returns each replica's share of the value, if the item keeps tallies.
     pub fn shares(&self) -> Option<Vec<(ReplicaId, i128)>> {
         let TypeState::Counter(counter) = &self.value else { return None };

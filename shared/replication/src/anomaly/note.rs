@@ -1,0 +1,71 @@
+//! The applier notes the writes that may be part of an anomaly.
+//!
+//! It runs in the leader, so it reads neither the ledger nor the disk. A write that has seen all earlier writes of its
+//! item needs no note.
+
+use std::sync::Arc;
+
+use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
+use tombolo_datatypes::{Addition, Delta, ItemState, Tally};
+use tombolo_resolvers::Resolver;
+
+use super::EarlyExpiry;
+use crate::idempotency::IdempotentRequest;
+use crate::{Change, ItemKey};
+
+/// The applier's note about one write.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Note {
+    /// The write is a double if the ledger has another attempt of its request.
+    Suspect(Suspect),
+    /// The write has deleted content too early.
+    EarlyExpiry(ItemKey, EarlyExpiry),
+}
+
+/// A keyed increment or edit that is concurrent with another write of its item.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Suspect {
+    /// Its request.
+    pub request: IdempotentRequest,
+    pub(super) item: ItemKey,
+    pub(super) dot: Dot,
+    pub(super) stamp: HybridTimestamp,
+    pub(super) deps: Arc<VersionVector>,
+    /// The author's tally before the write. It is unknown if a peer's state has brought the write ahead of the log.
+    pub(super) tally_before: Option<Tally>,
+}
+
+impl Note {
+    /// True if the write of `delta` to `state` may need a note. The applier then keeps `state` during the join.
+    pub(crate) fn is_possible(change: &Change, delta: &Delta, state: &ItemState) -> bool {
+        (change.idempotency.is_some() || EarlyExpiry::is_possible(change, delta))
+            && !change.has_seen_all(state.context())
+    }
+
+    /// Returns the note about a write for which one [is possible](Self::is_possible).
+    pub(crate) fn of(
+        change: &Change,
+        item: &ItemKey,
+        delta: &Delta,
+        resolver: &dyn Resolver,
+        before: &ItemState,
+        after: &ItemState,
+    ) -> Option<Self> {
+        if let Some(expiry) = EarlyExpiry::of(change, delta, resolver, before, after) {
+            return Some(Self::EarlyExpiry(item.clone(), expiry));
+        }
+        let request = change.idempotency.as_ref()?.request;
+        if delta.addition(None) == Addition::Nothing {
+            return None;
+        }
+        let is_new = !before.context().contains(&change.dot);
+        Some(Self::Suspect(Suspect {
+            request,
+            item: item.clone(),
+            dot: change.dot,
+            stamp: change.stamp.time(),
+            deps: Arc::clone(&change.deps),
+            tally_before: is_new.then(|| before.tally_of(&change.dot.replica)),
+        }))
+    }
+}
