@@ -233,6 +233,20 @@ tests:
             exp_annotations: { summary: "a knows bounded counters that are oversold", runbook: docs/alerts/counter-deficit.md }
       - { alertname: TomboloCounterDeficit, eval_time: 7m, exp_alerts: [] }
 
+  - name: TomboloAnomaly
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_recent_anomalies{instance="a"}', values: 0 1x4 0x85 }
+      - { series: 'tombolo_recent_anomalies{instance="quiet"}', values: 0x90 }
+    alert_rule_test:
+      - { alertname: TomboloAnomaly, eval_time: 0m, exp_alerts: [] }
+      - alertname: TomboloAnomaly
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "a has found a doubled write or an early expiry", runbook: docs/alerts/anomaly.md }
+      - { alertname: TomboloAnomaly, eval_time: 7m, exp_alerts: [] }
+
   - name: TomboloRedisNeedsHome
     interval: 1m
     input_series:

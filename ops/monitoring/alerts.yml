@@ -144,6 +144,13 @@ groups:
           summary: "{{ $labels.instance }} knows bounded counters that are oversold{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/counter-deficit.md
 
+      - alert: TomboloAnomaly
+        expr: tombolo_recent_anomalies > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has found a doubled write or an early expiry{{ with $labels.space }} (space {{ . }}){{ end }}"
+          runbook: docs/alerts/anomaly.md
+
       - alert: TomboloRedisNeedsHome
         expr: tombolo_redis_contested_tables > 0
         labels: { severity: warning }

@@ -16,6 +16,7 @@
 
 #![expect(missing_docs, reason = "comments enter the OpenAPI documents, so plain fields have none")]
 
+pub mod anomalies;
 pub mod audit;
 pub mod backups;
 pub mod capacity;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::anomalies::AnomaliesBody;
 use crate::resolvers::ResolverFailureBody;
 
 /// A region and its progress.
@@ -50,6 +51,9 @@ pub struct RegionBody {
     #[serde(default)]
     #[cfg_attr(feature = "openapi", schema(required))]
     pub deficits: DeficitsBody,
+    #[serde(default)]
+    #[cfg_attr(feature = "openapi", schema(required))]
+    pub anomalies: AnomaliesBody,
     /// The time of its hybrid clock.
     #[cfg_attr(feature = "openapi", schema(format = DateTime))]
     pub clock: String,

@@ -1,6 +1,7 @@
 //! Alarms are the faults of the present, each with its cause, its effect on users and a remedy.
 
 mod agreement;
+mod anomalies;
 pub(crate) mod capacity;
 mod clocks;
 pub(crate) mod homes;
@@ -25,6 +26,7 @@ pub fn alarms(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding> {
     alarms.extend(capacity::alarms(status));
     alarms.extend(status.reports.iter().flat_map(security::alarms));
     alarms.extend(items::alarms(status));
+    alarms.extend(anomalies::alarm(status));
     alarms.extend(tables::alarms(status, tables));
     alarms.extend(redis::alarms(status));
     alarms.extend(agreement::alarms(status));

@@ -70,7 +70,8 @@ checks! {
             `changes.retention_s`, and the bytes that it would need"
         stopped: ""
     Items("items")
-        running: "a bounded counter below its floor; a custom resolver that fails"
+        running: "a bounded counter below its floor; a custom resolver that fails; a write that counted \
+            twice, or content that expired too early"
         stopped: ""
     Losses("losses")
         running: "an event of the last seven days that [may have lost acknowledged writes](losses.md)"

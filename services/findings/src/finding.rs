@@ -82,6 +82,8 @@ pub enum RemedyAction {
     Alter { table: String },
     /// The counter `key` of `table` is incremented.
     Increment { table: String, key: String },
+    /// A double in the item `key` of `table` is corrected.
+    Correct { table: String, key: String },
     /// The `function` that fails in `table` gets a new version.
     Install { function: String, table: String },
 }

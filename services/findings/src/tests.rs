@@ -1,5 +1,6 @@
 //! Each fault in a cluster's reports gives exactly one finding.
 
+mod anomalies;
 mod capacity;
 mod homes;
 mod losses;

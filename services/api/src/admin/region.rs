@@ -1,5 +1,6 @@
 //! These handlers report the region's identity, progress and health.
 
+mod anomalies;
 mod spaces;
 
 use std::collections::BTreeMap;
@@ -68,7 +69,7 @@ fn start_ids_object(view: &View) -> BTreeMap<String, u32> {
 }
 
 /// Answers `GET /v1/region`.
-pub(crate) fn get(
+pub(crate) async fn get(
     cx: &ApiContext,
     request: &ApiRequest<'_>,
     admin_url: Option<ListenerUrl>,
@@ -76,6 +77,7 @@ pub(crate) fn get(
     jwks: Option<JwksBody>,
     redis: Option<&dyn SocketService>,
 ) -> HttpResponse {
+    let anomalies = anomalies::body(cx, request).await;
     let region = &cx.region;
     let grants = request.context.grants();
     let nodes = node_bodies(cx);
@@ -102,6 +104,7 @@ pub(crate) fn get(
         start_ids: start_ids_object(&view),
         exceptions: exceptions(&view),
         deficits: deficits_body(&region.escrow().deficits(), grants),
+        anomalies,
         clock: rfc3339::text(region.data().hybrid_clock_ms()),
         started_at: rfc3339::text(region.health().started_at_ms()),
         version: env!("CARGO_PKG_VERSION").to_owned(),

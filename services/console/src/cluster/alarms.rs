@@ -96,6 +96,9 @@ pub(super) fn review(cx: &Context, remedy: &Remedy) -> Option<RemedyLink> {
         RemedyAction::Increment { table, key } if cx.may_read(table, key) => {
             link("Open the counter".into(), key::link(table, key))
         }
+        RemedyAction::Correct { table, key } if cx.may_read(table, key) => {
+            link("Open the item".into(), key::link(table, key))
+        }
         RemedyAction::Install { function, table } if cx.may_administer_cluster() => link(
             format!("Edit {function}…"),
             with_query("resolvers/edit", &[("name", function), ("table", table)]),

@@ -7,6 +7,7 @@
 
 mod agreement;
 mod alter_table;
+mod anomalies;
 mod backups;
 mod bounded;
 mod bounded_counters;

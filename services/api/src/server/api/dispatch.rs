@@ -64,7 +64,9 @@ impl Api {
             }
             Route::Region => {
                 let redis = self.0.redis.as_deref();
-                Ok(region::get(cx, request, self.admin_url(), series.load(), access.jwks(), redis))
+                let report =
+                    region::get(cx, request, self.admin_url(), series.load(), access.jwks(), redis);
+                Ok(Box::pin(report).await)
             }
             Route::Cluster => {
                 let backend = ConsoleBackend::new(self.clone(), request.headers);

@@ -89,6 +89,11 @@ pub(crate) fn report_storage(region: &Region, page: &mut Page) {
     )
     .value(&[], region.escrow().deficits().count);
     out.gauge(
+        "tombolo_recent_anomalies",
+        "Doubled writes and early expiries that the region has found within `requests.idempotency_ttl_s`.",
+    )
+    .value(&[], region.anomalies().iter().filter(|it| region.health().is_recent(it)).count());
+    out.gauge(
         "tombolo_version_vector_entries",
         "Entries of the region's version vector. Each incarnation that writes adds one or two. The limit is 1,024.",
     )
