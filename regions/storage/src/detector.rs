@@ -130,7 +130,8 @@ impl Detector {
                 wanted.entry(dot).or_default().push(at);
             }
         }
-        let mut reader = self.journal.log();
+        // An unreadable change costs its amount, and must not hold up the later notes.
+        let mut reader = self.journal.log_for_peers();
         for (dot, readers) in wanted {
             let Some(change) = changes_through(&mut reader, dot, 1)?.pop() else { continue };
             for at in readers {

@@ -20,7 +20,7 @@ impl EarlyExpiry {
     /// True if `delta` may delete an expired item. Such a deletion repeats the deadline that has passed.
     pub(super) fn is_possible(change: &Change, delta: &Delta) -> bool {
         let now_ms = change.stamp.millis();
-        delta.deadline.as_ref().is_some_and(|it| it.at_ms <= now_ms) || delta.may_restart_key()
+        delta.expires_at_ms().is_some_and(|at_ms| at_ms <= now_ms) || delta.may_restart_key()
     }
 
     /// Returns the early expiry that a write causes in an item with a concurrent write.
