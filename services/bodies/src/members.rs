@@ -89,7 +89,7 @@ pub struct RemovedMemberBody {
 pub struct LossBody {
     /// The region whose writes may be lost.
     pub region: String,
-    /// It came back `empty`, `restored` or `outdated`, its database was `rolled_back`, or it was `removed` as lost.
+    /// It came back `empty`, `restored`, `outdated` or `recovered`, its database was `rolled_back`, or it was `removed` as lost.
     pub cause: String,
     /// The time at which that was noticed.
     pub at: String,
@@ -136,6 +136,7 @@ impl fmt::Display for LossBody {
             "empty" => "came back empty",
             "restored" => "came back from a backup",
             "outdated" => "came back with an old copy of its data",
+            "recovered" => "came back from `tombolo recover-fork`",
             "rolled_back" => "found its database rolled back",
             "removed" => "was removed as lost",
             _ => "lost data",

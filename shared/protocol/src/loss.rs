@@ -22,6 +22,7 @@ pub(crate) fn encode_loss(Loss { at_ms, region, cause }: Loss) -> LossV1 {
         LossCause::Outdated => 3,
         LossCause::RolledBack => 4,
         LossCause::Removed => 5,
+        LossCause::Recovered => 6,
     };
     (at_ms, region, cause)
 }
@@ -33,6 +34,7 @@ pub(crate) fn decode_loss((at_ms, region, cause): LossV1) -> Result<Loss, Decode
         3 => LossCause::Outdated,
         4 => LossCause::RolledBack,
         5 => LossCause::Removed,
+        6 => LossCause::Recovered,
         _ => return Err(DecodeError::Malformed { what: WHAT }),
     };
     Ok(Loss { at_ms, region, cause })

@@ -31,6 +31,8 @@ pub enum LossCause {
     RolledBack,
     /// A member was removed as lost, or while it was unreachable.
     Removed,
+    /// A member came back with a directory that `tombolo recover-fork` has made.
+    Recovered,
 }
 
 /// An event that may have lost acknowledged writes. Losses sort by their time.
@@ -71,6 +73,7 @@ impl LossCause {
             Self::Outdated => "outdated",
             Self::RolledBack => "rolled_back",
             Self::Removed => "removed",
+            Self::Recovered => "recovered",
         }
     }
 }
@@ -160,6 +163,24 @@ impl LossRecords {
     pub fn latest_of(&self, replica: ReplicaId, applied: &VersionVector) -> Option<Loss> {
         let mut others = self.records.iter().rev().filter(|it| it.dot.replica != replica);
         others.find(|record| record.may_have_hit(replica, applied)).map(|record| record.loss)
+    }
+
+    /// Returns true if the records show that no recovery has rewritten the changes of `stream`, or is about to.
+    /// `running` is the replica that its region runs now, or `None` if that is no member.
+    ///
+    /// Only a record of the running replica counts. After an older one, a recovery may have yet to write its own.
+    pub fn has_orphaned(
+        &self,
+        stream: ReplicaId,
+        running: Option<ReplicaId>,
+        applied: &VersionVector,
+    ) -> bool {
+        let hits = || self.records.iter().filter(|record| record.may_have_hit(stream, applied));
+        let is_current = |record: &LossRecord| match running {
+            Some(running) => running != stream && running == record.dot.replica,
+            None => record.loss.cause == LossCause::Removed,
+        };
+        hits().any(is_current) && hits().all(|record| record.loss.cause != LossCause::Recovered)
     }
 
     /// Returns the incarnations that had ended before one of the records among `changes`.

@@ -107,7 +107,7 @@ impl World {
                 let sender =
                     sender.and_then(|(_, rest)| RegionId::new(rest.split(',').next()?).ok());
                 if let Some(sender) = sender {
-                    self.reset_outdated_region(sender, &line);
+                    self.reset_outdated_region(sender, region, &line);
                 }
                 self.regions[region].last_error = line;
             }

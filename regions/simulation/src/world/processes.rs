@@ -295,8 +295,8 @@ impl World {
 
     /// Restarts a region on an empty directory, because peers refuse its changes: they were written without
     /// seeing tombstones that all others have collected. A scenario with forks recovers the changes instead.
-    /// `line` is the log line of the refusal.
-    pub(super) fn reset_outdated_region(&mut self, sender: RegionId, line: &str) {
+    /// `line` is the log line in which the region `by` refuses.
+    pub(super) fn reset_outdated_region(&mut self, sender: RegionId, by: RegionIndex, line: &str) {
         let Some(region) = self.env.index_of(sender) else { return };
         // The horizon waits for every member. Only lost data, another process or other members get around it.
         let has_cause = !self.regions_with_lost_data.is_empty()
@@ -308,13 +308,8 @@ impl World {
                 format!("the writes of {sender} are refused, although it has lost nothing");
             return self.env.violations.push(Invariant::I1.violated(detail));
         }
-        // Peers take the state of a region that only holds the change of another's ended incarnation. A scenario is
-        // too short for that.
-        let names = |author: String| line.contains(&format!(" dot={author}:"));
-        let running = || self.members().filter_map(SimulatedRegion::open);
-        let is_orphaned =
-            !names(sender.to_string()) && !running().any(|it| names(it.replica().to_string()));
-        if is_orphaned && self.env.plan.scenario.is_none() {
+        // A scenario is too short for a stall.
+        if self.env.plan.scenario.is_none() && self.is_orphaned(region, by, line) {
             return;
         }
         // In a healed world, all others may be in state transfers from each other and wait for this region.
@@ -328,6 +323,27 @@ impl World {
             self.env.oracle.has_partial_streams |= !self.has_serving_peer(region);
             self.erase_directory(region, true);
         }
+    }
+
+    /// Returns true if the region `by` will take the state of `holder`, because the change that it refuses in `line`
+    /// is orphaned. This mirrors the coordinator's rule for a stall behind the horizon.
+    fn is_orphaned(&self, holder: RegionIndex, by: RegionIndex, line: &str) -> bool {
+        let Some(theirs) = self.regions[holder].view() else { return false };
+        let Some(ours) = self.regions[by].view() else { return false };
+        let mut ahead = theirs.vector().iter().filter(|(of, seq)| *seq > ours.vector().get(of));
+        ahead.all(|(stream, _)| {
+            let author = self.members().find(|member| member.name == stream.region);
+            let running =
+                author.and_then(SimulatedRegion::open).map(tombolo_region::Region::replica);
+            let is_holders = stream.region == self.regions[holder].name;
+            let is_absent = author.is_some() && running.is_none();
+            let is_orphaned = !is_holders
+                && !is_absent
+                && ours.catalog().losses().has_orphaned(stream, running, ours.vector());
+            let is_refused = line.contains(&format!(" dot={stream}"));
+            let is_harmless = stream.is_agreed() || is_holders || running == Some(stream);
+            is_orphaned || is_harmless && !is_refused
+        })
     }
 
     /// Erases a region's directory and restarts it. Unless `excused`, the lost data is a violation.

@@ -164,7 +164,9 @@ impl TransferRecipient {
         let context = TransferContext {
             now_ms: monotonic_ms(),
             starts: knowledge.starts,
+            own: self.donors.own,
             visible: view.vector(),
+            losses: view.catalog().losses(),
             is_impaired: self.health.is_storage_impaired(),
             peers: &peers,
             adoptable: &|head| {

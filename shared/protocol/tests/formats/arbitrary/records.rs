@@ -7,8 +7,9 @@ use tombolo_replication::{Body, Loss, LossCause};
 use super::values::{number, replica};
 
 pub(super) fn body() -> impl Strategy<Value = Body> {
-    use LossCause::{Empty, Outdated, Removed, Restored, RolledBack};
-    let cause = prop::sample::select(vec![Empty, Restored, Outdated, RolledBack, Removed]);
+    use LossCause::{Empty, Outdated, Recovered, Removed, Restored, RolledBack};
+    let cause =
+        prop::sample::select(vec![Empty, Restored, Outdated, RolledBack, Removed, Recovered]);
     let start = (any::<u64>(), number())
         .prop_map(|(id, number)| Body::Start { id: StartId::from_random(id), number });
     let loss = (number(), replica(), cause)

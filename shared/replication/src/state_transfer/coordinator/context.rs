@@ -5,7 +5,7 @@ use core::fmt;
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 
 use super::super::{AdoptionError, CausalBound, StateHead};
-use crate::StreamPosition;
+use crate::{LossRecords, StreamPosition};
 
 /// A peer that could be a donor.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,8 +29,12 @@ pub struct TransferContext<'a> {
     pub now_ms: u64,
     /// The number of identity checks that starting regions have sent to this one.
     pub starts: u64,
+    /// The replica that this region runs.
+    pub own: ReplicaId,
     /// The changes that are visible, or would be if the region were serving.
     pub visible: &'a VersionVector,
+    /// The record of losses.
+    pub losses: &'a LossRecords,
     /// True if the region could not store a transfer now, as on a full disk.
     pub is_impaired: bool,
     /// All peers, in the order of their names.

@@ -52,16 +52,40 @@ impl Stall {
                 donors.find(|peer| !has_log && failed.contains(peer))
             }
             StallCause::BehindHorizon(holder) => {
-                // An author that has the change can recover it as a fork, and an absent one may be doing so.
-                let has_moved_on = |author: &DonorCandidate| {
-                    author.region != *holder
-                        && author.is_usable
-                        && author.replica != Some(self.origin)
-                };
-                let is_orphaned = context.peer(self.origin.region).is_none_or(has_moved_on);
-                donors.find(|peer| is_orphaned && peer == holder)
+                // An author that has the change can recover it as a fork.
+                let is_orphaned = self.origin.region != *holder && context.is_orphaned(self.origin);
+                let is_safe = context.peer(*holder).is_some_and(|it| context.may_copy(it));
+                donors.find(|peer| is_orphaned && is_safe && peer == holder)
             }
         }
+    }
+}
+
+impl TransferContext<'_> {
+    /// Returns the replica that `region` runs, unless it is absent.
+    fn running(&self, region: RegionId) -> Option<ReplicaId> {
+        if region == self.own.region {
+            return Some(self.own);
+        }
+        self.peer(region).filter(|peer| peer.is_usable)?.replica
+    }
+
+    /// Returns true if the author of `stream` has lost it without a recovery. An absent member may be under one.
+    fn is_orphaned(&self, stream: ReplicaId) -> bool {
+        let running = self.running(stream.region);
+        let is_absent = running.is_none() && self.peer(stream.region).is_some();
+        !is_absent && self.losses.has_orphaned(stream, running, self.visible)
+    }
+
+    /// Returns false if the state of `holder` may bring a change that a recovery rewrites, which would then count twice.
+    fn may_copy(&self, holder: &DonorCandidate) -> bool {
+        holder.has.iter().all(|(stream, seq)| {
+            seq <= self.visible.get(&stream)
+                || stream.is_agreed()
+                || stream.region == holder.region
+                || self.running(stream.region) == Some(stream)
+                || self.is_orphaned(stream)
+        })
     }
 }
 

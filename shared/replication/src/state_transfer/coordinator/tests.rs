@@ -8,7 +8,7 @@ use super::*;
 use crate::fixtures::{region, replica, vector};
 use crate::reconciler::UnexpectedResponse;
 use crate::state_transfer::Donor;
-use crate::{RunningHash, StreamPosition, Streams};
+use crate::{LossRecords, RunningHash, StreamPosition, Streams};
 
 const SECOND: u64 = 1_000;
 
@@ -18,6 +18,7 @@ struct World {
     now_ms: u64,
     starts: u64,
     visible: VersionVector,
+    losses: LossRecords,
     is_impaired: bool,
     peers: Vec<DonorCandidate>,
     adoptable: Result<(), AdoptionError>,
@@ -35,6 +36,7 @@ impl World {
             now_ms: 0,
             starts: 0,
             visible: vector(&[("a", 1), ("c", 1)]),
+            losses: LossRecords::default(),
             is_impaired: false,
             peers: peers.into(),
             adoptable: Ok(()),
@@ -49,7 +51,9 @@ impl World {
         let context = TransferContext {
             now_ms,
             starts,
+            own: replica("c"),
             visible,
+            losses: &self.losses,
             is_impaired: self.is_impaired,
             peers,
             adoptable: &|_| self.adoptable,

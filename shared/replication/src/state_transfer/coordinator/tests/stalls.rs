@@ -1,7 +1,10 @@
 //! These tests check which stalls start a transfer.
 
+use tombolo_causality::{Dot, ReplicaId};
+
 use super::*;
 use crate::fixtures::replica_id;
+use crate::{Loss, LossCause, LossRecord};
 
 const MINUTE: u64 = 60 * SECOND;
 
@@ -20,6 +23,23 @@ fn stall(world: &mut World, cause: StallCause) -> Vec<TransferAction> {
 
 fn unanswered(peers: &[&str]) -> StallCause {
     StallCause::Unanswered(peers.iter().map(|name| region(name)).collect())
+}
+
+fn held_by(name: &str) -> StallCause {
+    StallCause::BehindHorizon(region(name))
+}
+
+/// Applies the record that the replica `by` has written about the region `of`.
+fn record(world: &mut World, of: &str, cause: LossCause, by: ReplicaId) {
+    let loss = Loss { at_ms: 1, region: region(of), cause };
+    world.losses.add(LossRecord::new(loss, Dot::new(by, 1), &world.visible));
+    world.visible.raise(by, 1);
+}
+
+/// Lets `a` come back as its `nth` incarnation, and record that.
+fn come_back(world: &mut World, nth: u64, cause: LossCause) {
+    world.peers[0].replica = Some(replica_id("a", nth));
+    record(world, "a", cause, replica_id("a", nth));
 }
 
 fn transfer_from(from: &str) -> [TransferAction; 2] {
@@ -71,14 +91,55 @@ fn a_stream_that_has_moved_since_its_stall_starts_no_transfer() {
 
 #[test]
 fn a_change_behind_the_horizon_starts_a_transfer_only_if_its_author_cannot_recover_it() {
-    let held_by = |name| StallCause::BehindHorizon(region(name));
     let mut world = world();
     assert_eq!(stall(&mut world, held_by("b")), [], "its incarnation still runs");
     world.peers[0].replica = Some(replica_id("a", 2));
-    assert_eq!(stall(&mut world, held_by("a")), [], "the author has only restarted");
+    assert_eq!(stall(&mut world, held_by("b")), [], "no record rules a recovery out");
+    come_back(&mut world, 2, LossCause::Empty);
+    assert_eq!(stall(&mut world, held_by("a")), [], "the author has the change");
     world.peers[0].is_usable = false;
     assert_eq!(stall(&mut world, held_by("b")), [], "the author may be recovering it");
     world.peers[0].is_usable = true;
+    assert_eq!(stall(&mut world, held_by("b")), transfer_from("b"));
+}
+
+#[test]
+fn a_recovered_stream_starts_no_transfer_before_or_after_its_record() {
+    let mut world = world();
+    come_back(&mut world, 2, LossCause::Empty);
+    world.peers[0].replica = Some(replica_id("a", 3));
+    assert_eq!(stall(&mut world, held_by("b")), [], "the record is of an earlier directory");
+    come_back(&mut world, 3, LossCause::Recovered);
+    assert_eq!(stall(&mut world, held_by("b")), []);
+    come_back(&mut world, 4, LossCause::Empty);
+    assert_eq!(stall(&mut world, held_by("b")), [], "the members keep the rewritten changes");
+    world.peers.remove(0);
+    record(&mut world, "a", LossCause::Removed, replica("c"));
+    assert_eq!(stall(&mut world, held_by("b")), []);
+}
+
+#[test]
+fn a_region_takes_its_own_ended_stream_only_if_it_has_not_recovered_it() {
+    for (cause, begins) in [(LossCause::Empty, true), (LossCause::Recovered, false)] {
+        let mut world = World::new(None);
+        let origin = replica_id("c", 7);
+        world.peers[1].has.raise(origin, 3);
+        let stalled = || TransferEvent::Stalled(Stall { origin, after: 0, cause: held_by("b") });
+        assert_eq!(world.handle(stalled()), []);
+        record(&mut world, "c", cause, replica("c"));
+        assert_eq!(!world.handle(stalled()).is_empty(), begins, "{cause:?}");
+    }
+}
+
+#[test]
+fn an_orphaned_stream_starts_no_transfer_that_would_bring_a_recovered_one() {
+    let mut world = world();
+    world.peers.remove(0);
+    record(&mut world, "a", LossCause::Removed, replica("c"));
+    record(&mut world, "c", LossCause::Recovered, replica("c"));
+    world.peers[0].has.raise(replica_id("c", 7), 3);
+    assert_eq!(stall(&mut world, held_by("b")), []);
+    world.peers[0].has = vector(&[("a", 9), ("b", 9)]);
     assert_eq!(stall(&mut world, held_by("b")), transfer_from("b"));
 }
 
