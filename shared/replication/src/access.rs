@@ -71,8 +71,8 @@ impl Principal {
         let mut key = [0; 16];
         hasher.finalize_xof().fill(&mut key);
         request.key = IdempotencyKeyHash(key);
-        // The records of earlier releases belong to no principal.
-        identity.derived(request)
+        // The first attempt may have come before tokens were turned on.
+        RequestIdentity { request, legacy_key: Some(identity.request.key), ..identity }
     }
 }
 
@@ -145,7 +145,19 @@ mod tests {
         assert_ne!(own("a", "one").request.key, key);
         assert_eq!(
             (own("a", "one").request.hash, own("a", "one").legacy_key),
-            (request.hash, None)
+            (request.hash, Some(key))
         );
+    }
+
+    #[test]
+    fn a_principal_also_finds_the_sub_batches_that_were_recorded_without_tokens() {
+        let key = IdempotencyKeyHash([1; 16]);
+        let sent = RequestIdentity::from(IdempotentRequest { key, hash: RequestHash([2; 16]) });
+        let limits = RequestLimits::default();
+        let principal = Principal { id: "a".into(), name: "a".into(), grants: Grants::ALL, limits };
+        let [ownerless, owned] = [sent, principal.own(sent)]
+            .map(|identity| identity.of_table("t", core::iter::empty()).of_sub_batch(3));
+        assert_ne!(owned.request.key, ownerless.request.key);
+        assert_eq!(owned.legacy_key, Some(ownerless.request.key));
     }
 }

@@ -21,6 +21,7 @@ mod revocation;
 mod rooms;
 mod spaces;
 mod stale_keys;
+mod turning_on;
 mod whole;
 
 use std::net::SocketAddr;

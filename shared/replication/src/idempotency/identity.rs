@@ -1,8 +1,8 @@
 //! A request's identity holds the keys that recognize its repetition.
 //!
 //! A record's key hashes the request's canonical path. Earlier releases hashed the raw target, including its
-//! query. Their records last as long as any other, so a lookup tries both keys. New records never use the
-//! legacy key.
+//! query, and a region without tokens hashes no principal. Such records last as long as any other, so a lookup tries
+//! both keys. New records never use the legacy key.
 
 use core::num::NonZeroU32;
 
@@ -14,7 +14,7 @@ use crate::{Key, RunningHash};
 pub struct RequestIdentity {
     /// The request, with the key for a new record.
     pub request: IdempotentRequest,
-    /// The key that earlier releases used, if it differs.
+    /// The key that earlier releases used, if it differs. For a principal, it is the key without an owner.
     pub legacy_key: Option<IdempotencyKeyHash>,
     /// The shorter life that the client has asked for. A repetition may ask for another.
     pub life_s: Option<NonZeroU32>,
@@ -32,10 +32,12 @@ impl RequestIdentity {
         core::iter::once(self.request.key).chain(self.legacy_key)
     }
 
-    /// Returns the identity of a request that no earlier release has recorded under another key.
+    /// Derives the identity of one `part` of the request, under each of its keys.
     #[must_use]
-    pub(crate) fn derived(self, request: IdempotentRequest) -> Self {
-        Self { request, legacy_key: None, life_s: self.life_s }
+    pub fn of_part(self, part: &[u8]) -> Self {
+        let derive = |key: IdempotencyKeyHash| IdempotencyKeyHash(RunningHash(key.0).after(part).0);
+        let request = IdempotentRequest { key: derive(self.request.key), ..self.request };
+        Self { request, legacy_key: self.legacy_key.map(derive), ..self }
     }
 
     /// Derives the identity of a batch's entries in `table`, which have these `keys`.
@@ -48,15 +50,14 @@ impl RequestIdentity {
             content.extend((key.len() as u64).to_le_bytes());
             content.extend(key.as_bytes());
         }
-        let key = IdempotencyKeyHash(RunningHash(self.request.key.0).after(table.as_bytes()).0);
-        let hash = RequestHash(RunningHash(self.request.hash.0).after(&content).0);
-        self.derived(IdempotentRequest { key, hash })
+        let mut derived = self.of_part(table.as_bytes());
+        derived.request.hash = RequestHash(RunningHash(self.request.hash.0).after(&content).0);
+        derived
     }
 
     /// Derives the identity of the sub-batch that begins after `start` entries of its table.
     #[must_use]
     pub fn of_sub_batch(self, start: usize) -> Self {
-        let key = RunningHash(self.request.key.0).after(&(start as u64).to_le_bytes());
-        self.derived(IdempotentRequest { key: IdempotencyKeyHash(key.0), ..self.request })
+        self.of_part(&(start as u64).to_le_bytes())
     }
 }
