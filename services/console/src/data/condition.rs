@@ -5,6 +5,9 @@ use tombolo_bodies::problem::ProblemBody;
 use crate::backend::AdminCall;
 use crate::error::Error;
 
+const ALREADY_SAVED: &str = "An earlier save of this form was written, so this one changed nothing. \
+    Choose “Read again” before you make further changes.";
+
 /// Makes `call` conditional on a version, which may have its quotes already.
 pub(super) fn if_match(call: AdminCall, version: &str) -> Result<AdminCall, Error> {
     let version = version.trim_matches('"');
@@ -21,8 +24,14 @@ pub(super) fn changed() -> Error {
     explained(Error::Refused(problem.into()))
 }
 
-/// Explains a failed condition to the operator, who never saw the condition.
-pub(super) fn explained(error: Error) -> Error {
+/// Explains a failed condition or a reused idempotency key to the operator, who never saw either.
+pub(super) fn explained(mut error: Error) -> Error {
+    if let Error::Refused(problem) = &mut error
+        && problem.code == "idempotency_key_reused"
+    {
+        problem.title = "Already saved".into();
+        ALREADY_SAVED.clone_into(&mut problem.detail);
+    }
     reworded(
         error,
         "Concurrent change",

@@ -163,3 +163,27 @@ fn a_refused_patch_keeps_its_text_in_its_own_form() {
         assert_has(patch, &[">unfinished</textarea>", "value=\"operations\" checked"]);
     });
 }
+
+#[test]
+fn all_saves_of_one_form_have_the_same_idempotency_key() {
+    const ITEM: &str = "items/item?table=users&key=k";
+    run(async {
+        let mock = cluster();
+        let path = format!("/console/{ITEM}");
+        let keys = |html: String| -> Vec<String> {
+            let fields = html.split(r#"name="save" value=""#).skip(1);
+            fields.map(|rest| rest.split('"').next().unwrap().to_owned()).collect()
+        };
+        let first = keys(text(mock.request(&path, None).await));
+        let second = keys(text(mock.request(&path, None).await));
+        assert!(first.len() == 2 && first.iter().all(|key| !second.contains(key)), "{first:?}");
+
+        for form in [r#"base={}&value={"n":1}"#, "value={}&patch=operations"] {
+            let (_, sent) = submit(ITEM, &format!("version=v&save=the-key&{form}")).await;
+            assert!(sent.starts_with("PATCH") && sent.contains(" the-key "), "{sent}");
+        }
+        // A refused form keeps its key.
+        let refused = mock.request(&path, Some("version=v&save=the-key&base={}&value=[")).await;
+        assert_eq!(keys(text(refused))[0], "the-key");
+    });
+}

@@ -3,6 +3,8 @@
 //! With the field `base`, which holds the value that the page showed, the form of a document, a set or a text
 //! writes only its [differences](super::merge). Without it, the form replaces the version that it names.
 
+use std::hash::{BuildHasher as _, RandomState};
+
 use super::{merge, text_edits};
 use crate::backend::AdminCall;
 use crate::command::ShellCommand;
@@ -40,6 +42,8 @@ pub(super) struct ItemForm<'a> {
     pub(super) kept: Option<TypedTime>,
     /// `merge` or `operations` for a document, `add` or `remove` for a set, else empty.
     pub(super) patch: &'a str,
+    /// The idempotency key that all saves of this form share. A new one comes with each reading of the item.
+    pub(super) save_key: String,
 }
 
 impl<'a> ItemForm<'a> {
@@ -63,6 +67,7 @@ impl<'a> ItemForm<'a> {
             ttl: "",
             kept: None,
             patch: "",
+            save_key: new_save_key(),
         };
         form.keeping_deadline(item)
     }
@@ -88,6 +93,7 @@ impl<'a> ItemForm<'a> {
             ttl,
             kept: None,
             patch,
+            save_key: cx.param("save").unwrap_or_default().to_owned(),
         }
     }
 
@@ -193,6 +199,11 @@ impl<'a> ItemForm<'a> {
         Ok(ttl::with_parameter(&target, ttl::typed(cx)?.or(self.kept)))
     }
 
+    /// Gives a patch the form's key, so that a second save after an unknown outcome adds to no counter again.
+    pub(super) fn keyed(&self, call: AdminCall) -> AdminCall {
+        if self.save_key.is_empty() { call } else { call.header("idempotency-key", &self.save_key) }
+    }
+
     pub(super) fn call(&self, cx: &Context) -> Result<AdminCall, Error> {
         let method = if self.is_patch() { "PATCH" } else { "PUT" };
         let media =
@@ -202,8 +213,13 @@ impl<'a> ItemForm<'a> {
             "" => Ok(call.header("if-none-match", "*")),
             // A patch overwrites only what it names, and a busy item would fail a condition on its version.
             // It must not create an expired item anew, without the deadline.
-            _ if self.is_patch() => Ok(call.header("if-match", "*")),
+            _ if self.is_patch() => Ok(self.keyed(call.header("if-match", "*"))),
             version => if_match(call, version),
         }
     }
+}
+
+fn new_save_key() -> String {
+    let random = RandomState::new();
+    format!("{:016x}{:016x}", random.hash_one(0), random.hash_one(1))
 }

@@ -208,7 +208,8 @@ async fn patch(
         Some(version) => if_match(call, version)?,
         None => call.header("if-match", "*"),
     };
-    cx.send(call).await
+    // The save of a text takes several patches, and each names the version that it follows.
+    cx.send(if form.table.has_strings() { call } else { form.keyed(call) }).await
 }
 
 fn contested(detail: &str) -> Error {
