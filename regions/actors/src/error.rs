@@ -162,6 +162,12 @@ pub enum SubmitError {
     /// The region is leaving the space. Nothing was done.
     #[error("this region is leaving the space; retry, or use another region")]
     Leaving,
+    /// A keyed write must be passed on, and the note of its decider cannot be stored. Nothing was done.
+    #[error("cannot store the idempotency key before passing the write on: {detail}")]
+    NotNoted {
+        /// The cause.
+        detail: String,
+    },
     /// The table has another home, or a takeover is under way. Nothing was done.
     #[error("this region is not the table's home region")]
     NotHome,

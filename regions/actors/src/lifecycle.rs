@@ -50,6 +50,8 @@ impl Actors {
     /// Starts the pruner and the tasks of spaces, and finds how far back the feed reaches.
     pub async fn finish_start(self: &Arc<Self>) {
         pruner::start(self);
+        let deciders = Arc::clone(&self.deciders);
+        self.threads.forwarding.run(move || deciders.run());
         self.start_space_list();
         space_members::start(self);
         self.feed().date().await;

@@ -17,14 +17,15 @@ use tokio::time::{Instant, sleep, timeout};
 use tombolo_replication::space::placement::Standing;
 use tombolo_settings::Settings;
 use tombolo_storage::database::{ConnectionCounts, DatabaseError};
-use tombolo_storage::{NodeRecord, Registry};
+use tombolo_storage::{DeciderFile, NodeRecord, Registry};
 
 use crate::boot::process::Process;
 use crate::cluster::roster::KnownNodes;
 use crate::cluster::roster::candidacy::Candidacy;
-use crate::error::StartError;
+use crate::error::{RequestError, StartError};
 use crate::host::node::Node;
 use crate::host::{self, clock, watch};
+use crate::peers::deciders::DeciderNotes;
 use crate::status::metrics::{IntCounter, metrics};
 
 /// The longest time between two looks at the registry.
@@ -131,6 +132,13 @@ impl Nodes {
     /// Counts this node's connections to the database.
     pub fn connections(&self) -> ConnectionCounts {
         self.node.database().connections()
+    }
+
+    /// Reads the notes of deciders that the holder of the lease has stored so far.
+    pub async fn read_deciders(&self) -> Result<Arc<DeciderNotes>, RequestError> {
+        let database = Arc::clone(self.node.database());
+        let stored = host::reads::in_background(move || DeciderFile::follow(&*database)).await?;
+        Ok(Arc::new(DeciderNotes::copy_of(stored)))
     }
 
     /// Waits until another node holds the lease and has started the region.

@@ -1,6 +1,7 @@
 //! These modules connect a region to its peers, and record what it knows of each.
 
 pub(crate) mod connection;
+pub(crate) mod deciders;
 pub(crate) mod endpoint;
 pub mod forwarding;
 pub(crate) mod handshake;

@@ -41,6 +41,8 @@ enum StepError {
     NotRunning { region: RegionId, cause: String },
     #[error("{0} has not confirmed all changes that this region holds")]
     Unshipped(RegionId),
+    #[error("this region lacks changes of {0}, to which it has passed writes on")]
+    Unreceived(RegionId),
 }
 
 #[derive(Debug, Default)]
@@ -164,6 +166,15 @@ impl SpaceMembers {
         let (reply, durable) = oneshot::channel();
         actors.leader.send(AwaitDurable { reply }).await.map_err(|_| SubmitError::Stopping)?;
         durable.await.unwrap_or(Err(SubmitError::Stopping))?;
+        if self.goal.is_none() {
+            // The notes of deciders go with this copy, so the heirs must get the records of those keys too.
+            for heir in heirs.iter().filter(|heir| actors.deciders.names(**heir)) {
+                let deadline = Instant::now() + actors.members.catalog_order.wait;
+                if !actors.replicas.catch_up_with_counted(*heir, deadline).await {
+                    return Err(StepError::Unreceived(*heir));
+                }
+            }
+        }
         let goal =
             self.goal.get_or_insert_with(|| VersionVector::clone(actors.data().view().vector()));
         let deadline = Instant::now() + actors.members.catalog_order.wait;

@@ -16,6 +16,7 @@ mod changes;
 mod claim;
 mod commands;
 mod data_types;
+mod decider;
 mod dry_run;
 mod folds;
 mod forwarding;
@@ -50,6 +51,7 @@ use tombolo_actors::{ForwardRequest, RequestError, SubmitError};
 use tombolo_causality::{RegionId, ReplicaId, Session, TaggedVector, VersionVector};
 use tombolo_protocol::{ItemRequest, ItemResponse};
 use tombolo_replication::access::{Principal, Scope};
+use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::leader::{Condition, WriteRefusal};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{
@@ -63,6 +65,7 @@ pub use self::answer::Answered;
 use self::call::{ClientCall, Served};
 pub use self::changes::{FeedSelection, Selected, Subscription};
 pub use self::commands::{Commands, Executed};
+use self::decider::KeyedRequest;
 pub use self::dry_run::AcceptedWrite;
 pub use self::local_documents::LocalDocuments;
 use self::memory::ClientMemory;
@@ -90,6 +93,9 @@ pub struct ClientContext {
     pub weak_quorum: Option<Quorum>,
     /// The region that answered, if it was another one.
     pub served_by: Option<RegionId>,
+    /// The region that may have an earlier attempt of a keyed write, as an outsider knows. No other may decide it anew.
+    /// If that is this region and the key is unknown here, the call ends in an empty 421.
+    pub earlier_attempt: Option<RegionId>,
     /// The times of a write's steps, if this region made it.
     pub times: Option<WriteTimes>,
     /// The last sequence that exists of each stream whose lost changes the request has waited for.
@@ -112,6 +118,7 @@ impl ClientContext {
             is_decided_globally: false,
             weak_quorum: None,
             served_by: None,
+            earlier_attempt: None,
             times: None,
             lost_seqs: BTreeMap::new(),
             peer_starts: StartRecords::default(),
@@ -258,10 +265,15 @@ impl<'a> Client<'a> {
         options: &WriteOptions,
         typed: &dyn Fn() -> ItemRequest,
     ) -> Result<Written, RequestError> {
+        let keyed = options.identity.map(KeyedRequest::Change);
         let options = &self.authorize_write(writes, options)?;
+        self.check_own_key(keyed).await?;
+        let attempt = self.begin_attempt(keyed);
         let mut call = self.call(options.guarantees, Some(typed))?;
-        let served = call.write_items(writes, options).await?;
-        self.receive_written(served)
+        call.attempt = attempt.as_ref();
+        let served = call.write_items(writes, options).await;
+        decider::finish(attempt.as_ref());
+        self.receive_written(served?)
     }
 
     /// Waits until this region has what a write to `table` would follow: the session's changes and `version`.
@@ -272,16 +284,32 @@ impl<'a> Client<'a> {
         version: Option<&VersionVector>,
         guarantees: Guarantees,
     ) -> Result<(), RequestError> {
+        self.catch_up_as(None, table, version, guarantees).await
+    }
+
+    /// Does the same for a write that may have an `identity`, which matters if the request is forwarded.
+    pub async fn catch_up_as(
+        &mut self,
+        identity: Option<RequestIdentity>,
+        table: Option<&str>,
+        version: Option<&VersionVector>,
+        guarantees: Guarantees,
+    ) -> Result<(), RequestError> {
         match table {
             Some(table) => self.grants()?.check_some_key(Scope::Write, table)?,
             None => self.grants()?.check_some_table(Scope::Write)?,
         }
         let version_use = if table.is_some() { VersionUse::Replace } else { VersionUse::Compare };
-        match self
-            .call(guarantees, None)?
-            .await_session_for_write(table, version, version_use)
-            .await?
-        {
+        let keyed = identity.map(KeyedRequest::Change);
+        if keyed.is_some() {
+            self.check_own_key(keyed).await?;
+        }
+        let attempt = self.begin_attempt(keyed);
+        let mut call = self.call(guarantees, None)?;
+        call.attempt = attempt.as_ref();
+        let reply = call.await_session_for_write(table, version, version_use).await;
+        decider::finish(attempt.as_ref());
+        match reply? {
             Some(reply) => Err(reply.relayed()),
             None => Ok(()),
         }
@@ -311,6 +339,7 @@ impl<'a> Client<'a> {
             typed,
             http,
             protocol_min: None,
+            attempt: None,
         })
     }
 

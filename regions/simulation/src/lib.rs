@@ -21,6 +21,8 @@ mod clients;
 mod clock;
 mod coverage;
 mod database;
+#[cfg(test)]
+mod deciders;
 pub mod disk;
 #[cfg(test)]
 mod empty_disks;

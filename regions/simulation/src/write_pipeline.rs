@@ -57,7 +57,7 @@ fn put_in_batch(cluster: &Cluster, at: RegionIndex) -> Result<(), ErrorCode> {
     })
 }
 
-async fn set_strategy(region: Region, strategy: Strategy) {
+pub(crate) async fn set_strategy(region: Region, strategy: Strategy) {
     let name = TableName::new(TABLE).unwrap();
     let operation =
         TableOperation::Reconfigure(Box::new(Reconfiguration::Strategy(strategy, None)));

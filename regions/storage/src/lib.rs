@@ -50,6 +50,7 @@ pub use overlay::{
     TransitionListener, TransitionSlot,
 };
 pub use records::amnesia::Amnesia;
+pub use records::decider_file::DeciderFile;
 pub use records::empty_start::EmptyStart;
 pub use records::identity::Identity;
 pub use records::known_region::KnownRegion;

@@ -6,6 +6,7 @@
 pub(crate) mod amnesia;
 pub mod applied_at;
 pub mod audit;
+pub(crate) mod decider_file;
 pub(crate) mod empty_start;
 pub(crate) mod identity;
 pub(crate) mod known_region;

@@ -2,6 +2,7 @@
 //!
 //! A record is part of its request's change. It is journaled, shipped and replayed with that change.
 
+pub mod deciders;
 mod identity;
 mod ledger;
 

@@ -25,6 +25,7 @@ use crate::host::permits::ReadPermits;
 use crate::host::supervisor::Supervisor;
 use crate::host::watch;
 use crate::leader::LeaderActor;
+use crate::peers::deciders::DeciderNotes;
 use crate::peers::forwarding::ForwardHandlers;
 use crate::peers::links::Links;
 use crate::recovery::backups::Backups;
@@ -66,6 +67,7 @@ pub struct Actors {
     pub(crate) tokens: Arc<Tokens>,
     pub(crate) audit: Arc<Audit>,
     pub(crate) handlers: ForwardHandlers,
+    pub(crate) deciders: Arc<DeciderNotes>,
     pub(crate) verifier: Verifier,
     pub(crate) backups: Backups,
     pub(crate) transfer: Arc<TransferStatus>,

@@ -26,6 +26,7 @@ use crate::cluster::tables::TableCalls;
 use crate::error::StartError;
 use crate::host::supervisor::Supervisor;
 use crate::host::{clock, watch};
+use crate::peers::deciders::DeciderNotes;
 use crate::peers::forwarding::ForwardHandlers;
 use crate::peers::links::Links;
 use crate::recovery::backups::Backups;
@@ -117,6 +118,7 @@ pub(crate) fn actors(
         )),
         members: MemberCalls { catalog_order },
         handlers: ForwardHandlers::default(),
+        deciders: Arc::new(DeciderNotes::copy_of(Vec::new())),
         verifier: Verifier::new().0,
         // No request waits for other regions here.
         wait_permits: Arc::new(Semaphore::new(0)),

@@ -74,7 +74,7 @@ impl SubmitError {
             Self::Overloaded => ErrorCode::Overloaded,
             Self::StorageFull => ErrorCode::StorageFull,
             Self::WritesStopped(_) => ErrorCode::NotReady,
-            Self::Database(_) => ErrorCode::StorageUnavailable,
+            Self::Database(_) | Self::NotNoted { .. } => ErrorCode::StorageUnavailable,
             Self::ClockAhead => ErrorCode::ClockAhead,
             Self::Starting => ErrorCode::Starting,
             Self::CatchingUp | Self::Empty => ErrorCode::CatchingUp,

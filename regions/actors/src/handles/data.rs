@@ -10,7 +10,7 @@ use std::time::Instant;
 use actix::{Handler, Message};
 use tokio::sync::oneshot;
 use tombolo_datatypes::ItemState;
-use tombolo_replication::idempotency::RequestIdentity;
+use tombolo_replication::idempotency::{LedgerRecord, RequestIdentity};
 use tombolo_replication::leader::{BatchEntries, SlicedBatch, WriteCommand};
 use tombolo_replication::{ItemKey, Key, TableId};
 use tombolo_storage::{Prefetched, TransitionSlot, View};
@@ -158,15 +158,22 @@ impl<'a> Data<'a> {
         self,
         request: RequestIdentity,
     ) -> Result<Option<WriteAnswer>, SubmitError> {
-        let (reply, answer) = oneshot::channel();
-        let recall = Recall { request, reply };
-        self.0.leader.try_send(recall).map_err(|error| self.mailbox_error(&error))?;
-        let kept = answer.await.unwrap_or(Err(SubmitError::Unknown))?;
-        let recalled = kept.and_then(WriteAnswer::recalled);
+        let recalled = self.find_record(request).await?.and_then(WriteAnswer::recalled);
         if recalled.is_some() {
             self.0.metrics.repeated.inc();
         }
         Ok(recalled)
+    }
+
+    /// Returns the ledger's record of `request`, once it is durable here.
+    pub async fn find_record(
+        self,
+        request: RequestIdentity,
+    ) -> Result<Option<Arc<LedgerRecord>>, SubmitError> {
+        let (reply, answer) = oneshot::channel();
+        let recall = Recall { request, reply };
+        self.0.leader.try_send(recall).map_err(|error| self.mailbox_error(&error))?;
+        answer.await.unwrap_or(Err(SubmitError::Unknown))
     }
 
     fn mailbox_error<T>(self, error: &actix::dev::SendError<T>) -> SubmitError {

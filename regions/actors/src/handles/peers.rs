@@ -25,6 +25,7 @@ use crate::boot::actors::Actors;
 use crate::cluster::replicas::Replicas;
 use crate::error::RouteError;
 use crate::host::clock::{instant, monotonic_ms, ms};
+use crate::peers::deciders::DeciderNotes;
 use crate::peers::forwarding::{ForwardError, ForwardHandler, ForwardReply, ForwardRequest};
 use crate::peers::pubsub::PubSub;
 
@@ -245,6 +246,11 @@ impl<'a> Peers<'a> {
     /// Sets the handler for the peers' requests with `method`. The region holds it weakly.
     pub fn set_method_handler(self, method: &'static str, handler: Weak<dyn ForwardHandler>) {
         self.0.handlers.set_method_handler(method, handler);
+    }
+
+    /// The notes of the peers to which keyed writes were passed on.
+    pub fn deciders(self) -> &'a Arc<DeciderNotes> {
+        &self.0.deciders
     }
 
     /// The best-effort messages to and from other regions.

@@ -182,7 +182,8 @@ impl SubmitSlice {
 
     /// Plans the slice, unless a table refuses it or records answer it.
     fn admit(&mut self, leader: &mut LeaderActor) -> Result<Admitted, SubmitError> {
-        leader.check_admission()?;
+        leader
+            .check_admission_of(self.batch.tables.iter().filter_map(BatchEntries::next_identity))?;
         let Self { batch, prefetched, .. } = self;
         let mut records = Vec::new();
         for (place, entries) in batch.tables.iter().enumerate() {

@@ -241,7 +241,8 @@ impl LeaderActor {
         command: &WriteCommand,
         prefetched: &Prefetched,
     ) -> Result<States, SubmitError> {
-        self.check_admission()?;
+        // A repeated claim may still write.
+        self.check_admission_of(command.request.filter(|_| command.claim == 0).into_iter())?;
         if self.machine.is_fenced(command) {
             return Err(SubmitError::NotHome);
         }

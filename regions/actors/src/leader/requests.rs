@@ -80,6 +80,22 @@ impl LeaderActor {
         Ok(Some((record, lookup)))
     }
 
+    /// Fails if clients' writes are refused now. A region that leaves its space still repeats the answers that it has
+    /// recorded for any of `requests`, because the other members may lack them.
+    pub(super) fn check_admission_of(
+        &mut self,
+        mut requests: impl Iterator<Item = RequestIdentity>,
+    ) -> Result<(), SubmitError> {
+        match self.check_admission() {
+            Err(SubmitError::Leaving)
+                if requests.any(|request| matches!(self.repeated(Some(request)), Ok(Some(_)))) =>
+            {
+                Ok(())
+            }
+            checked => checked,
+        }
+    }
+
     /// Advances the ledger's clock, and has it stored from time to time.
     pub(super) fn age_requests(&mut self, ctx: &mut Context<Self>) {
         self.overlay.set_uptime(instant() - self.started);

@@ -32,11 +32,12 @@ use tombolo_replication::leader::Slicing;
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{EntryResult, ItemWrite, WriteOptions};
 
-pub(super) use self::by_key::PlacedWrite;
+pub(super) use self::by_key::{PlacedWrite, entry_identity};
 pub(super) use self::part::PartMessage;
 pub(super) use self::table_entries::TableEntries;
 use super::call::Routing;
 use super::data_types::{KeyWriter, TypeSteps};
+use super::decider::{self, Attempt, KeyedRequest};
 use super::folds::resolve_written;
 use super::forwarding::{PeerReply, misdirected};
 use super::{Client, ClientContext, check_entry_count};
@@ -64,6 +65,15 @@ enum PartOutcome {
     Done(Vec<EntryResult>),
     /// Nothing was done, because the part's tables no longer share its route.
     Rerouted,
+}
+
+impl BatchPart<'_> {
+    fn keyed(&self, options: &WriteOptions) -> Option<KeyedRequest<'_>> {
+        Some(match self.route {
+            PartRoute::ByKey(_) => KeyedRequest::PartByKey(options.identity?, &self.writes),
+            _ => KeyedRequest::Part(options.identity?, &self.writes),
+        })
+    }
 }
 
 impl PartRoute {
@@ -112,7 +122,8 @@ impl Client<'_> {
             }
         }
         while !pending.is_empty() {
-            let parts = self.split(writes, &core::mem::take(&mut pending));
+            let parts = self.split(writes, &core::mem::take(&mut pending), options);
+            self.check_own_key(parts.iter().filter_map(|part| part.keyed(options))).await?;
             if self.context.hop == Hop::Forwarded && parts.len() > 1 {
                 // The forwarding region saw one route for these entries, so its catalog differs from this region's.
                 return Err(misdirected(self.region.name()).relayed());
@@ -148,24 +159,38 @@ impl Client<'_> {
     }
 
     /// Splits entries by route. An unknown table counts as `multi_leader`: the session may still bring it.
-    fn split<'a>(&self, writes: &'a [ItemWrite], indices: &[usize]) -> Vec<BatchPart<'a>> {
+    ///
+    /// Tables that an earlier attempt has passed on to different peers stay apart.
+    fn split<'a>(
+        &self,
+        writes: &'a [ItemWrite],
+        indices: &[usize],
+        options: &WriteOptions,
+    ) -> Vec<BatchPart<'a>> {
+        let deciders = self.region.peers().deciders();
+        let identity =
+            options.identity.filter(|_| self.context.hop == Hop::First && !deciders.is_empty());
         let view = self.region.data().view();
         let members = self.region.cluster().members().members().len();
-        let mut routes: Vec<(PartRoute, Vec<usize>)> = Vec::new();
+        let mut routes: Vec<(PartRoute, Option<RegionId>, Vec<usize>)> = Vec::new();
         for of_table in indices.chunk_by(|one, other| writes[*one].table == writes[*other].table) {
-            let route = match view.catalog().by_name(&writes[of_table[0]].table) {
+            let name = &writes[of_table[0]].table;
+            let route = match view.catalog().by_name(name) {
                 Some(table) => match KeyWriter::of(table) {
                     Some(key_writer) => PartRoute::ByKey(key_writer),
                     None => PartRoute::new(table.shape.strategy, members),
                 },
                 None => PartRoute::Here(Strategy::MultiLeader),
             };
-            match routes.iter_mut().find(|(known, _)| *known == route) {
-                Some((_, indices)) => indices.extend(of_table),
-                None => routes.push((route, of_table.to_vec())),
+            let decider = identity
+                .filter(|_| matches!(route, PartRoute::Here(_)))
+                .and_then(|identity| deciders.peer_of(KeyedRequest::table_key(identity, name)));
+            match routes.iter_mut().find(|(known, peer, _)| *known == route && *peer == decider) {
+                Some((_, _, indices)) => indices.extend(of_table),
+                None => routes.push((route, decider, of_table.to_vec())),
             }
         }
-        let parts = routes.into_iter().map(|(route, indices)| {
+        let parts = routes.into_iter().map(|(route, _, indices)| {
             let writes = if is_whole(&indices, writes) {
                 Cow::Borrowed(writes)
             } else {
@@ -190,7 +215,7 @@ impl Client<'_> {
         let mut contexts = vec![self.context.clone(); parts.len()];
         let written = zip(parts, &mut contexts).map(|(part, context)| {
             let client = Client { region: self.region, context, http: self.http.clone() };
-            client.write_part(part, options, deadline)
+            client.attempt_part(part, options, deadline)
         });
         let written = join_all(written).await;
         if let Some(joined) = contexts.into_iter().reduce(ClientContext::join) {
@@ -199,10 +224,23 @@ impl Client<'_> {
         written
     }
 
+    async fn attempt_part(
+        self,
+        part: &BatchPart<'_>,
+        options: &WriteOptions,
+        deadline: Instant,
+    ) -> Result<PartOutcome, RequestError> {
+        let attempt = self.begin_attempt(part.keyed(options));
+        let outcome = self.write_part(part, options, attempt.as_ref(), deadline).await;
+        decider::finish(attempt.as_ref());
+        outcome
+    }
+
     async fn write_part(
         mut self,
         part: &BatchPart<'_>,
         options: &WriteOptions,
+        attempt: Option<&Attempt<'_>>,
         deadline: Instant,
     ) -> Result<PartOutcome, RequestError> {
         let BatchPart { route, writes, .. } = part;
@@ -211,6 +249,7 @@ impl Client<'_> {
             PartRoute::ByKey(key_writer) if key_writer.routes_each_entry() => Some(key_writer),
             _ => {
                 let mut call = self.call(options.guarantees, Some(&typed))?;
+                call.attempt = attempt;
                 if let Some(reply) = call.await_session_for_writes(writes).await? {
                     return self.receive_results(reply, writes.len());
                 }
@@ -227,6 +266,7 @@ impl Client<'_> {
         }
         let options = &self.own_options(options);
         let mut call = self.call(options.guarantees, Some(&typed))?;
+        call.attempt = attempt;
         match call.write_entries(writes, options, Slicing::ByWork, deadline).await? {
             Routing::Here(mut results) => {
                 TypeSteps::default()

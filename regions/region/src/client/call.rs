@@ -12,6 +12,7 @@ use tombolo_replication::leader::WriteRefusal;
 use tombolo_replication::request::Guarantees;
 use tombolo_replication::{TableDefinition, TableId};
 
+use super::decider::Attempt;
 use super::forwarding::PeerReply;
 use super::{ClientContext, HttpForm};
 use crate::region::Region;
@@ -25,6 +26,8 @@ pub(super) struct ClientCall<'a> {
     pub(super) http: Option<&'a dyn HttpForm>,
     /// The protocol that all members must read before the call is forwarded, if the typed form's is too old.
     pub(super) protocol_min: Option<u8>,
+    /// Set for a keyed write that comes from its client.
+    pub(super) attempt: Option<&'a Attempt<'a>>,
 }
 
 /// A local result, or the reply of another region.

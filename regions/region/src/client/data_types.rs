@@ -17,7 +17,7 @@ use tombolo_replication::request::{EntryResult, ItemWrite, WriteOptions, Written
 use tombolo_replication::{TableDefinition, TableId};
 
 use self::bounded_counter::Borrower;
-pub(super) use self::bounded_counter::ClaimSteps;
+pub(super) use self::bounded_counter::{ClaimSteps, is_claim};
 use self::text::TextValues;
 use super::batch::PlacedWrite;
 use super::call::ClientCall;

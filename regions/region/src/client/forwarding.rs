@@ -11,12 +11,15 @@ use tombolo_causality::RegionId;
 use tombolo_protocol::{EncodeError, ForwardedRequest, ForwardedResponse, ItemResponse};
 use tombolo_replication::StartRecord;
 use tombolo_replication::idempotency::IdempotencyRecord;
+use tombolo_replication::request::RequestOutcome;
 
 use super::call::ClientCall;
 use super::{Client, HttpForm};
 
 /// The status that means "another region decides". Clients never see it.
 const MISDIRECTED: u16 = 421;
+/// A longer reply is not decoded only to see whether it is a refusal.
+const SHORT_REPLY_BYTES: usize = 4 << 10;
 
 pub(super) enum ForwardOutcome {
     Answered(PeerReply),
@@ -36,6 +39,18 @@ pub(super) struct PeerReply {
 impl PeerReply {
     pub(super) fn status(&self) -> u16 {
         self.reply.status
+    }
+
+    /// Returns true if it shows that the peer has not applied the call.
+    pub(super) fn is_refusal(&self) -> bool {
+        let ForwardReply { status, body, .. } = &*self.reply;
+        let is_unapplied = |response: ForwardedResponse| {
+            response.result.is_err_and(|failure| failure.outcome == RequestOutcome::NotApplied)
+        };
+        matches!(*status, NOT_DONE | 400..500)
+            || self.is_typed
+                && body.len() <= SHORT_REPLY_BYTES
+                && ForwardedResponse::decode(body).is_ok_and(is_unapplied)
     }
 
     /// Hands the reply to the caller as it is.

@@ -89,7 +89,8 @@ impl ClientCall<'_> {
             } else if self.context.hop == Hop::Forwarded {
                 return Ok(Routing::Elsewhere(misdirected(self.region.name())));
             } else {
-                match self.forward(home, self.guarantees.timeout + self.guarantees.wait).await? {
+                let peer_wait = self.guarantees.timeout + self.guarantees.wait;
+                match self.forward_to_home(home, peer_wait).await? {
                     ForwardOutcome::Answered(reply) => return Ok(Routing::Elsewhere(reply)),
                     ForwardOutcome::Misdirected => (deadline, MOVING.to_owned()),
                     ForwardOutcome::Unreachable => {

@@ -76,6 +76,7 @@ impl ClientCall<'_> {
                 typed: None,
                 http: None,
                 protocol_min: None,
+                attempt: None,
             };
             (call.respond(items, Returns::Value), context.session)
         });

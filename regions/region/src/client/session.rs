@@ -8,7 +8,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tombolo_actors::forwarding::NOT_DONE;
 use tombolo_actors::{RequestError, RouteError, Routed};
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_datatypes::Operation;
@@ -18,7 +17,8 @@ use tombolo_replication::request::ItemWrite;
 use tombolo_replication::{Consistency, Strategy, TableDefinition};
 
 use super::call::ClientCall;
-use super::forwarding::{ForwardOutcome, PeerReply};
+use super::decider::Passed;
+use super::forwarding::PeerReply;
 
 /// The changes that a region must have applied before it answers.
 #[derive(Clone, Copy)]
@@ -62,7 +62,7 @@ impl<'a> Freshness<'a> {
 }
 
 impl ClientCall<'_> {
-    /// Does [`Self::await_session_for_write`] for all `writes`.
+    /// Does [`Self::await_session_for_write`] for all `writes`. A keyed write also reaches its [decider](super::decider).
     pub(super) async fn await_session_for_writes(
         &mut self,
         writes: &[ItemWrite],
@@ -81,7 +81,22 @@ impl ClientCall<'_> {
             Operation::Settle(_) => VersionUse::Compare,
             _ => VersionUse::Replace,
         };
-        self.await_session_for_write(Some(&write.table), version.as_ref(), version_use).await
+        let table = Some(write.table.as_str());
+        if let Some(attempt) = self.attempt_to_route(write)
+            && self.has_other_decider(attempt)
+            && let Some(peer) = self.choose_peer(attempt)
+        {
+            return Box::pin(self.follow(attempt, peer)).await;
+        }
+        let reply = self.await_session_for_write(table, version.as_ref(), version_use).await?;
+        // The wait may have brought the table, or another attempt may have been passed on meanwhile.
+        if reply.is_none()
+            && let Some(attempt) = self.attempt_to_route(write)
+            && let Some(peer) = self.choose_peer(attempt)
+        {
+            return Box::pin(self.follow(attempt, peer)).await;
+        }
+        Ok(reply)
     }
 
     /// Waits for the session's changes and for `version`.
@@ -175,12 +190,11 @@ impl ClientCall<'_> {
             self.truncate_session(router.last_seqs().clone());
             self.context.lost_seqs.extend(router.lost_seqs());
             let Routed::There(peer) = found? else { return Ok(None) };
-            if let ForwardOutcome::Answered(reply) = self.forward(peer, peer_wait).await?
-                && reply.status() != NOT_DONE
-            {
-                return Ok(Some(reply));
+            match self.pass_on(peer, peer_wait).await? {
+                Passed::Answered(reply) => return Ok(Some(reply)),
+                Passed::Recorded => return Ok(None),
+                Passed::Declined => router.failed(peer),
             }
-            router.failed(peer);
         }
     }
 

@@ -42,6 +42,7 @@ impl Client<'_> {
         }
         // No change could record the request, and none is needed to repeat it.
         let options = WriteOptions { identity: None, ..self.authorize_write(writes, options)? };
+        self.check_own_key(None).await?;
         let served =
             self.call(options.guarantees, Some(&typed))?.check_items(writes, &options).await?;
         self.receive_written(served)

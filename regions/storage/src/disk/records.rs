@@ -11,9 +11,9 @@ use tombolo_causality::CollectFew as _;
 
 use super::{Disk, DiskFile};
 use crate::Lease;
-use crate::database::{Area, DatabaseError, DatabaseReader, WriteSet, pages};
+use crate::database::{Area, Database, DatabaseError, DatabaseReader, WriteSet, pages};
 use crate::keys::byte_range::ByteRange;
-use crate::records::audit;
+use crate::records::{audit, decider_file};
 
 /// An append rewrites at most this much of the earlier content.
 const CHUNK_BYTES: usize = 16 << 10;
@@ -55,9 +55,22 @@ impl RecordDisk {
         Ok(disk)
     }
 
-    /// Reads all files but the audit log from a pinned `reader`. Returns false if nothing was committed.
+    /// Reads all files from a pinned `reader`, except the audit log and the deciders, which are long and change often.
+    /// Returns false if nothing was committed.
     pub(crate) fn follow(&self, reader: &dyn DatabaseReader) -> Result<bool, DatabaseError> {
-        self.load(reader, &ByteRange::with_prefix(audit::FOLDER.as_bytes()).outside())
+        let [first, after_audit] = ByteRange::with_prefix(audit::FOLDER.as_bytes()).outside();
+        let [before, last] = ByteRange::with_prefix(decider_file::FILE.as_bytes()).outside();
+        self.load(reader, &[first, before.starting_at(after_audit.ends().0.to_vec()), last])
+    }
+
+    /// Reads the file `name` alone, without the lease.
+    pub(crate) fn with_only(database: &dyn Database, name: &str) -> Result<Self, DatabaseError> {
+        let disk = Self::default();
+        // A pin takes a session, which a missing file does not need.
+        if !pages::get(database, Area::Records, &[key(name, 0)])?.is_empty() {
+            disk.load(&*database.pin()?, &[ByteRange::with_prefix(name.as_bytes())])?;
+        }
+        Ok(disk)
     }
 
     pub(crate) fn revision(&self) -> u64 {

@@ -73,7 +73,8 @@ pub(crate) async fn write(
             } else {
                 // The table's definition may be among the changes that are still on their way.
                 let version = condition.as_ref().and_then(Condition::named);
-                Box::pin(client.catch_up(Some(&table), version.as_ref(), guarantees)).await?;
+                Box::pin(client.catch_up_as(identity, Some(&table), version.as_ref(), guarantees))
+                    .await?;
                 parse_patch(&client, &table, headers, text).await?
             }
         }

@@ -12,6 +12,7 @@ use crate::http::route::{Property, Route};
 use crate::problem::Shortage;
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
+use crate::request::idempotency::read_earlier_attempt;
 use crate::request::preferences::PREFER;
 use crate::telemetry::traces::{
     RequestSpan, SPAN_NAME, TRACE_HEADER_BYTES_MAX, TRACEPARENT, TRACESTATE,
@@ -49,6 +50,9 @@ impl ApiRequest<'_> {
             body,
             span: self.trace,
         };
+        if !self.method.is_safe() {
+            self.context.earlier_attempt = read_earlier_attempt(self.headers);
+        }
         Client::new(&cx.region, &mut self.context).with_http_form(sent)
     }
 }

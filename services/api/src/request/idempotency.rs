@@ -10,6 +10,7 @@ use std::borrow::Cow;
 
 use actix_web::http::Method;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue, IF_MATCH, IF_NONE_MATCH};
+use tombolo_causality::RegionId;
 use tombolo_replication::idempotency::{
     IdempotencyKeyHash, IdempotentRequest, RequestHash, RequestIdentity,
 };
@@ -23,6 +24,9 @@ use crate::request::query::Query;
 pub(crate) static IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
 static IDEMPOTENCY_TTL: HeaderName = HeaderName::from_static("idempotency-ttl");
+
+/// The header in which an outsider names the region that may have an earlier attempt.
+pub(crate) static EARLIER_ATTEMPT: HeaderName = HeaderName::from_static("tombolo-earlier-attempt");
 
 const KEY_CHARS_MAX: usize = 255;
 
@@ -80,6 +84,21 @@ pub(crate) fn read_life(headers: &HeaderMap, ttl: Duration) -> Result<Option<Non
             ),
         }),
     }
+}
+
+/// Reads [`EARLIER_ATTEMPT`].
+pub(crate) fn read_earlier_attempt(headers: &HeaderMap) -> Option<RegionId> {
+    RegionId::new(headers.get(&EARLIER_ATTEMPT)?.to_str().ok()?).ok()
+}
+
+/// Returns a copy of `headers` with [`EARLIER_ATTEMPT`].
+pub(crate) fn with_earlier_attempt(headers: &HeaderMap, region: RegionId) -> HeaderMap {
+    let mut headers = headers.clone();
+    // A region's name is always a valid value.
+    if let Ok(value) = HeaderValue::from_str(region.as_str()) {
+        headers.insert(EARLIER_ATTEMPT.clone(), value);
+    }
+    headers
 }
 
 /// Joins the lines of `name` like [`crate::http::entity_tags::joined`], but accepts any bytes.

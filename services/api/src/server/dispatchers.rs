@@ -5,6 +5,7 @@
 
 mod console;
 mod couch;
+mod keyed;
 mod metrics;
 mod prefix;
 mod spaces;
@@ -50,6 +51,7 @@ pub(crate) struct Dispatchers {
     /// The dispatchers of the other local spaces.
     spaces: ArcSwap<Vec<Arc<Dispatcher>>>,
     outsider: Outsider,
+    note_copies: keyed::NoteCopies,
 }
 
 impl Dispatchers {
@@ -66,6 +68,7 @@ impl Dispatchers {
             cors: Cors::new(settings.http.cors_allow_origins.clone()),
             default: OnceLock::new(),
             spaces: ArcSwap::default(),
+            note_copies: keyed::NoteCopies::default(),
         }
     }
 

@@ -1,9 +1,10 @@
 //! A region answers here for a space that it does not serve: it relays to the nearest member, or names the members.
 //!
 //! A request goes on to the next member only if it reads, or if the last one has certainly not begun it.
-//! Nothing here logs, traces or keeps a request. The member checks its credential.
+//! Nothing here logs, traces or keeps a request, except the hash of an idempotency key. The member checks its credential.
 
 mod attempt;
+mod keyed;
 mod member;
 mod members;
 mod probes;
@@ -26,6 +27,8 @@ use tombolo_replication::space::{Outside, Space};
 use tombolo_settings::HostName;
 
 use self::attempt::{Attempt, AttemptError};
+use self::keyed::KeyedRelay;
+pub(super) use self::keyed::{KeyedWrite, is_keyed_write};
 use self::members::Members;
 use super::api::RequestHead;
 use super::cors::Cors;
@@ -37,6 +40,7 @@ use crate::http::reply::{ResponseHeaders, SERVED_BY, set_served_by};
 use crate::http::route::{ListenerKind, Route, Verb};
 use crate::problem::Problem;
 use crate::request::body::{self, BodyLimits};
+use crate::request::idempotency::with_earlier_attempt;
 
 /// The largest body that is kept for the next member.
 const KEPT_BODY_BYTES_MAX: usize = 8 << 10;
@@ -79,10 +83,11 @@ impl Outsider {
     pub(super) async fn answer(
         &self,
         space: &Space,
+        keyed: Option<KeyedWrite<'_>>,
         head: RequestHead<'_>,
         payload: &mut Payload,
     ) -> Result<HttpResponse, Problem> {
-        let answered = self.relay(space, head, payload).await;
+        let answered = self.relay(space, keyed, head, payload).await;
         match &answered {
             Ok(_) => self.metrics.relayed.inc(),
             Err(problem) if problem.entry().status.is_client_error() => self.metrics.refused.inc(),
@@ -106,6 +111,7 @@ impl Outsider {
     async fn relay(
         &self,
         space: &Space,
+        keyed: Option<KeyedWrite<'_>>,
         head: RequestHead<'_>,
         payload: &mut Payload,
     ) -> Result<HttpResponse, Problem> {
@@ -119,28 +125,38 @@ impl Outsider {
         let has_whole_request =
             matches!(payload, Payload::None) || is_websocket(head.method, head.headers);
         let is_read = is_read(head);
-        let members = self.members.nearest_first(space).await;
+        let mut members = self.members.nearest_first(space).await;
+        let keyed = keyed.map(|write| KeyedRelay::begin(write, space, &self.tunnels, head));
+        let decider = || keyed.as_ref().and_then(KeyedRelay::decider);
+        if let Some(decider) = decider() {
+            members.sort_by_key(|member| member.region != decider);
+        }
         let mut causes = Vec::new();
         for (place, member) in members.iter().enumerate() {
             let mut copy = kept.clone().map(Payload::from);
+            let mut headers = None;
+            if let Some(keyed) = &keyed {
+                let decider = keyed.prepare(member.region).await?;
+                headers =
+                    (decider != member.region).then(|| with_earlier_attempt(head.headers, decider));
+            }
             let attempt = Attempt {
                 member,
                 next: &members[place + 1..],
-                head,
+                head: RequestHead { headers: headers.as_ref().unwrap_or(head.headers), ..head },
                 client: &client,
                 can_repeat: is_read && has_whole_request,
             };
-            let (cause, goes_on) = match attempt.run(copy.as_mut().unwrap_or(payload)).await {
+            let answered = attempt.run(copy.as_mut().unwrap_or(payload)).await;
+            if let Some(keyed) = &keyed {
+                keyed.record(&answered);
+            }
+            let (cause, goes_on) = match answered {
                 Ok(reply) => return Ok(self.complete(reply, member.region)),
                 Err(AttemptError::Refused) => return Err(self.refusal(space, listener).await),
                 Err(AttemptError::NotSent(cause)) => (cause, true),
                 Err(AttemptError::Unanswered(cause)) if !is_read => {
-                    let detail = format!(
-                        "region {} did not answer the relayed request: {cause}; the outcome is unknown. \
-                         Retry with the same Idempotency-Key at that region; through an outsider it may be applied twice",
-                        member.region
-                    );
-                    return Err(Problem::coded(ErrorCode::ForwardUnanswered, detail));
+                    return Err(unanswered(member.region, &cause));
                 }
                 Err(AttemptError::Declined(cause) | AttemptError::Unanswered(cause)) => {
                     (cause, has_whole_request)
@@ -156,7 +172,10 @@ impl Outsider {
         } else {
             format!("no member took the request ({})", causes.join("; "))
         };
-        Err(Problem::SpaceUnavailable { space: space.name, cause })
+        Err(match decider() {
+            Some(decider) => unanswered(decider, &cause),
+            None => Problem::SpaceUnavailable { space: space.name, cause },
+        })
     }
 
     /// Refuses a page that may not call this listener. Returns the facts with which the member makes its own checks.
@@ -175,9 +194,9 @@ impl Outsider {
             origin::check(headers, listed)?;
         }
         Ok(TunnelClient {
-            address: connection.remote,
+            address: connection.from(),
             is_tls: connection.is_tls,
-            bound: connection.bound,
+            bound: connection.own_host(),
             hosts: hosts.iter().map(HostName::as_str).collect::<Vec<_>>().join(","),
         })
     }
@@ -222,6 +241,14 @@ impl Outsider {
             urls: urls.collect_few(),
         }
     }
+}
+
+fn unanswered(member: RegionId, cause: &str) -> Problem {
+    let detail = format!(
+        "region {member} did not answer the relayed request: {cause}; the outcome is unknown. \
+         Retry here with the same Idempotency-Key"
+    );
+    Problem::coded(ErrorCode::ForwardUnanswered, detail)
 }
 
 /// Refuses a chunked body that begins malformed. actix-http would close its connection before a member could answer.

@@ -57,6 +57,7 @@ mod recorded_clusters;
 mod redis;
 mod refused_writes;
 mod rest;
+mod retries;
 mod roaming;
 mod rooms;
 mod sequencer;

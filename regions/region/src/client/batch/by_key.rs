@@ -28,9 +28,17 @@ pub(in crate::client) struct PlacedWrite<'a> {
 impl PlacedWrite<'_> {
     /// Derives the entry's own identity from that of its batch.
     pub(in crate::client) fn identity(&self, batch: &WriteOptions) -> Option<RequestIdentity> {
-        let ItemWrite { table, key, .. } = self.write;
-        Some(batch.identity?.of_table(table, [key].into_iter()).of_sub_batch(self.index))
+        Some(entry_identity(batch.identity?, self.index, self.write))
     }
+}
+
+/// Derives the identity of the entry at `index` of a part from that of its `batch`.
+pub(in crate::client) fn entry_identity(
+    batch: RequestIdentity,
+    index: usize,
+    write: &ItemWrite,
+) -> RequestIdentity {
+    batch.of_table(&write.table, [&write.key].into_iter()).of_sub_batch(index)
 }
 
 impl Client<'_> {

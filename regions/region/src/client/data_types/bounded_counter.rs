@@ -10,9 +10,9 @@ use tombolo_actors::host::reads::fetch_items;
 use tombolo_actors::{RequestError, SubmitError};
 use tombolo_agreement::Leadership;
 use tombolo_datatypes::{DataType, ItemState, Operation, OperationError};
-use tombolo_replication::ItemKey;
 use tombolo_replication::leader::{Condition, ItemCommand, WriteCommand, WriteRefusal};
 use tombolo_replication::request::{EntryResult, ErrorCode, WriteOptions};
+use tombolo_replication::{ItemKey, TableDefinition};
 use tombolo_storage::View;
 
 use super::has_type;
@@ -54,6 +54,11 @@ pub(super) fn is_creation(region: &Region, command: &WriteCommand) -> bool {
         return false;
     };
     has_type(region, &item.table, DataType::BoundedCounter)
+}
+
+/// Returns true if `operation` on `table` is a global claim, although its request does not ask for one.
+pub(in crate::client) fn is_claim(table: &TableDefinition, operation: &Operation) -> bool {
+    table.shape.data_type == DataType::BoundedCounter && matches!(operation, Operation::Put(_))
 }
 
 /// Returns true if the leader has refused a write that a transfer may allow.

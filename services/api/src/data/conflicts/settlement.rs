@@ -40,9 +40,8 @@ pub(crate) async fn settle(
     let span = request.span;
     let grants = request.context.grants().clone();
     let mut client = request.client(cx, &[]);
-    client
-        .catch_up(None, condition.as_ref().and_then(Condition::named).as_ref(), guarantees)
-        .await?;
+    let version = condition.as_ref().and_then(Condition::named);
+    client.catch_up_as(identity, None, version.as_ref(), guarantees).await?;
     let is_conditional = condition.is_some();
     let recalled = match identity {
         Some(identity) => client.recall(identity, guarantees).await?,

@@ -5,6 +5,8 @@
 //! | founding, member | its dispatcher | its dispatcher |
 //! | joining, leaving | the outsider | its dispatcher |
 //! | erasing, erased, none | the outsider | the outsider |
+//!
+//! A [keyed write](super::keyed) first follows its earlier attempts.
 
 use core::pin::pin;
 use std::io;
@@ -25,6 +27,7 @@ use crate::request::sessions::{self, SESSION, SessionCodec};
 use crate::server::api::RequestHead;
 use crate::server::dispatcher::{Dispatcher, failed_copy};
 use crate::server::node::RELAY;
+use crate::server::outsider::is_keyed_write;
 use crate::server::redis;
 
 /// The part that answers for a space.
@@ -83,19 +86,28 @@ impl Dispatchers {
         let route = || Route::parse(head.uri.path(), head.connection.listener);
         let is_local =
             |state: CopyState| state.serves() || state.runs() && route().is_some_and(is_about_copy);
-        let (answered, dispatcher) = match self.destination(&known, name, is_local) {
-            Ok(Destination::Dispatcher(dispatcher)) => {
+        let listed = || known.list.as_ref()?.named(name);
+        let mut keyed = None;
+        if !name.is_default()
+            && is_keyed_write(head)
+            && let Some(space) = listed()
+        {
+            keyed = self.answer_keyed(space, head, payload).await.transpose();
+        }
+        let (answered, dispatcher) = match (keyed, self.destination(&known, name, is_local)) {
+            (Some(answered), _) => (answered, None),
+            (None, Ok(Destination::Dispatcher(dispatcher))) => {
                 let answered = in_space(logged(name), pin!(dispatcher.answer(head, payload))).await;
                 (answered, Some(dispatcher))
             }
             // No node passes another node's request on.
-            Ok(Destination::Outsider(_)) if head.headers.contains_key(&RELAY) => {
+            (None, Ok(Destination::Outsider(_))) if head.headers.contains_key(&RELAY) => {
                 (Err(unavailable(name, "this region does not serve it")), None)
             }
-            Ok(Destination::Outsider(space)) => {
-                (Box::pin(self.outsider.answer(space, head, payload)).await, None)
+            (None, Ok(Destination::Outsider(space))) => {
+                (Box::pin(self.outsider.answer(space, None, head, payload)).await, None)
             }
-            Err(problem) => (Err(problem), None),
+            (None, Err(problem)) => (Err(problem), None),
         };
         answered.unwrap_or_else(|problem| {
             let mut reply = self.refuse(head, payload, &problem, dispatcher.as_deref());

@@ -2,7 +2,7 @@
 
 A call that has had no effect may go to any region. A write that may have arrived stays with its region, which
 recognizes its key. It moves only if every region would recognize the key, or if a second application is harmless.
-A region that relays to a space may pick another member each time, so it does not count as recognizing a key.
+An outsider of an earlier release may pick another member each time, so no outsider counts as recognizing a key.
 
 A call that regions refuse for its session until its time is up makes the session give up the lost changes.
 """

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::NodePair;
+use super::{NodePair, await_role};
 use crate::spaces::{await_ready, create};
-use crate::support::{RegionClient, WAIT_TIMEOUT, eventually, until};
+use crate::support::{RegionClient, WAIT_TIMEOUT, eventually, item, until};
 
 fn nodes(space: &RegionClient) -> Value {
     space.call("GET", "/v1/region", None).body["nodes"].take()
@@ -56,4 +56,28 @@ fn two_nodes_hold_a_space_each_and_one_takes_over_all() {
         assert_eq!(await_ready(b, name).value("t", "k"), name);
         space.put("t", "k", 2);
     }
+}
+
+#[test]
+fn the_nodes_of_an_outsider_share_the_member_of_a_key_across_a_takeover() {
+    let mut pair = NodePair::unstarted(&["c"], &|_| {});
+    let [holder, node, member] = pair.cluster.processes();
+    for process in [&mut *holder, &mut *node, &mut *member] {
+        process.start();
+    }
+    member.wait_leader(&[]);
+    create("eu", [member])[0].define("t", "counter");
+    await_ready(holder, "eu");
+    let outsider = await_ready(node, "eu");
+    let increment = |key| {
+        let headers = [("Idempotency-Key", key)];
+        outsider.client().send("PATCH", &item("t", "k"), &headers, br#"{"increment":1}"#).unwrap()
+    };
+    eventually("the write is relayed", || increment("first").status == 200);
+
+    member.kill();
+    holder.kill();
+    await_role(node, true);
+    eventually("the retry is in doubt", || increment("first").body["code"] == "forward_unanswered");
+    assert_eq!(increment("second").expect(503)["outcome"], "not_applied");
 }
