@@ -20,6 +20,7 @@ mod lost_home;
 mod profiles;
 mod pruning;
 mod redis;
+mod retries;
 mod spaces;
 pub(crate) mod stock;
 mod watcher;
@@ -44,6 +45,7 @@ use self::carts::Carts;
 use self::consumer::Consumer;
 use self::devices::Devices;
 use self::editors::Editors;
+use self::retries::Retries;
 use self::stock::Shop;
 use self::watcher::Watcher;
 use crate::Random;
@@ -71,6 +73,9 @@ impl Application<'_> {
         }
         if plan.has_caches {
             return try_join(self.overfill_caches(), self.change_spaces()).await.map(drop);
+        }
+        if plan.has_retries {
+            return Retries::run_and_check(self).await;
         }
         if plan.has_only_redis {
             return self.run_redis_clients().await;

@@ -209,6 +209,12 @@ counted! {
         WatchCommitted => "watched Redis transaction committed",
         LaggingWatchAborted => "Redis transaction aborted after WATCH in a lagging region",
         RedisRepliesCompared => "Redis list compared with its replies",
+        ForwardedKeyRetried => "key retried in the region that forwarded it",
+        RetriedAfterRestart => "key retried in its region after a restart",
+        RetriedElsewhere => "key retried in another region",
+        DoubledAcrossFailover => "key counted by two homes",
+        DoubleReported => "double reported with its item and amount",
+        DoubleExcepted => "double hidden by a state transfer",
         HotImageBack => "image of a running region put back",
         ColdImageBack => "image of a stopped region put back",
         AllPutBack => "all regions of a cluster put back",
@@ -246,7 +252,7 @@ impl PathKind {
     }
 
     /// Returns true if only the worlds of [`crate::WorldPlan::application`], [`crate::WorldPlan::stock`],
-    /// [`crate::WorldPlan::devices`] or [`crate::WorldPlan::snapshots`] take this path.
+    /// [`crate::WorldPlan::devices`], [`crate::WorldPlan::retries`] or [`crate::WorldPlan::snapshots`] take this path.
     pub fn is_application_only(self) -> bool {
         (Self::Transferred..Self::HomeMoved).contains(&self)
     }

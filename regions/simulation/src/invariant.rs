@@ -45,6 +45,8 @@ pub enum Invariant {
     Floor,
     /// Every unit above a floor can be sold, and `below_floor` means that too few are left.
     Sellable,
+    /// Each total, less its reported doubles, counts every idempotency key once.
+    Totals,
     /// Regions with the same changes resolve a conflict alike.
     Resolved,
     /// The list of spaces keeps every answered change, and only reported erasures.
@@ -85,6 +87,7 @@ impl Invariant {
             Self::Fed => "a consumer of the change feed misses nothing",
             Self::Floor => "no bounded counter goes below its floor",
             Self::Sellable => "every unit above the floor can be sold",
+            Self::Totals => "each total, less its reported doubles, counts every key once",
             Self::Resolved => "regions with the same changes show the same resolved value",
             Self::Spaces => "the list of spaces loses no change and invents no erasure",
             Self::Told => "a token is refused if it saw a lost write, and only then",

@@ -2,6 +2,7 @@
 //! guarantees alone. No region sees it, and all are checked against it continuously.
 
 mod adoption;
+mod attempts;
 mod authors;
 mod cell;
 mod cuts;
@@ -22,6 +23,7 @@ use tombolo_replication::{Body, Change, ItemKey, Membership, TableId};
 use tombolo_resolvers::ResolverKind;
 use tombolo_storage::View;
 
+pub(crate) use self::attempts::CountedWrite;
 use self::authors::{SubmittedWrite, requested_by, rewritten_claim};
 pub(crate) use self::authors::{WriteRequestRecord, seen_by};
 use self::cuts::Cuts;
@@ -92,6 +94,8 @@ pub(crate) struct Oracle {
     pub(crate) reused: BTreeSet<Dot>,
     /// The content of lost changes, in case a region turns out to hold their effects.
     lost_changes: BTreeMap<Dot, DurableChange>,
+    /// The changes whose effects a region may have got by a state transfer.
+    transferred: BTreeSet<(RegionIndex, Dot)>,
 }
 
 impl Oracle {
@@ -118,6 +122,7 @@ impl Oracle {
             has_partial_streams: false,
             models_items: true,
             lost_changes: BTreeMap::new(),
+            transferred: BTreeSet::new(),
         }
     }
 

@@ -10,6 +10,7 @@ mod databases;
 mod disks;
 mod large_items;
 mod links;
+mod retries;
 mod snapshots;
 mod step;
 mod stock;
@@ -43,6 +44,7 @@ impl Scenario {
         [disks::ALL, links::ALL, transfers::ALL, cluster::ALL, snapshots::ALL]
             .into_iter()
             .chain(workloads)
+            .chain([retries::ALL])
             .flatten()
     }
 

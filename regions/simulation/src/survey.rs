@@ -6,6 +6,7 @@ use tombolo_causality::VersionVector;
 use tombolo_replication::Key;
 
 use crate::network::RegionIndex;
+use crate::oracle::CountedWrite;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WorldSurvey {
@@ -16,6 +17,8 @@ pub(crate) struct WorldSurvey {
     pub(crate) vector: Option<VersionVector>,
     /// The number of changes within that vector, by the number of their call and the key of their item.
     pub(crate) applied: BTreeMap<(u64, Key), usize>,
+    /// The writes of clients within that vector, without the void ones.
+    pub(crate) counted: Vec<CountedWrite>,
     /// The units that each member reports as lacking in a counter.
     pub(crate) deficits: BTreeMap<(RegionIndex, Key), u64>,
     /// The number of regions that have lost data or were removed. A write with more copies survives.

@@ -78,6 +78,8 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
             WorldPlan::databases(seed)
         } else if arguments.snapshots {
             WorldPlan::snapshots(seed)
+        } else if arguments.retries {
+            WorldPlan::retries(seed)
         } else if arguments.strategies {
             WorldPlan::occasional_outage(seed).unwrap_or_else(|| WorldPlan::strategies(seed))
         } else {
@@ -274,6 +276,8 @@ fn explain(arguments: &Simulate, plan: &WorldPlan, failed: &FailedWorld) -> io::
         format!("--databases --run-ms {}", smallest.run_ms)
     } else if arguments.snapshots {
         format!("--snapshots --run-ms {}", smallest.run_ms)
+    } else if arguments.retries {
+        format!("--retries --run-ms {}", smallest.run_ms)
     } else if arguments.strategies {
         format!("--strategies --run-ms {}", smallest.run_ms)
     } else {

@@ -20,6 +20,10 @@ impl Oracle {
         streams: &Streams,
         view: &View,
     ) -> Result<(), Violation> {
+        // A restart shows the record of an earlier adoption again.
+        if streams.iter().any(|(replica, at)| at.seq > self.promised[region].vector.get(&replica)) {
+            self.note_transfer(region);
+        }
         for (replica, at) in streams.iter() {
             let before = self.promised[region].vector.get(&replica);
             for seq in before + 1..=at.seq {

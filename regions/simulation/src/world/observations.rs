@@ -133,6 +133,9 @@ impl World {
         let committing = &regions[region];
         let Some(open) = committing.handle() else { return };
         env.trace.bytes(payload);
+        if open.health().is_catching_up() {
+            env.oracle.note_transfer(region);
+        }
         let assigned = env.oracle.assigned().len();
         let checked = env.oracle.durable(region, payload, &open.data().view());
         env.check(checked);

@@ -69,6 +69,7 @@ impl World {
         };
         WorldSurvey {
             applied: self.env.oracle.calls_within(&vector),
+            counted: self.env.oracle.counted_within(&vector),
             vector: Some(vector),
             regions_with_losses: (0..self.regions.len()).filter(has_loss).count(),
             may_have_deficits: self.may_have_deficits(),

@@ -10,6 +10,7 @@ mod journal_damage;
 mod journal_faults;
 mod planted_bugs;
 mod redb_crash;
+mod retries;
 mod seeds;
 mod snapshots;
 mod stock;

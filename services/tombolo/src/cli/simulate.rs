@@ -38,6 +38,9 @@ pub(crate) struct Simulate {
     /// Put regions back to snapshots in random worlds, and check the clients' versions, sessions and positions.
     #[arg(long, group = "drawn")]
     pub(crate) snapshots: bool,
+    /// Retry keyed increments in any region in random worlds, and check the totals and the reported doubles.
+    #[arg(long, group = "drawn")]
+    pub(crate) retries: bool,
     /// Run a scripted scenario, such as "a fork", to reach a state that random worlds seldom do.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["drawn", "mutants"])]
     pub(crate) scenario: Option<String>,
