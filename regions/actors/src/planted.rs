@@ -44,6 +44,10 @@ pub enum Bug {
     DuplicateAdmitted,
     /// A region takes other regions' tentative writes for committed ones, so a void write shows.
     VoidWriteShown,
+    /// A region decides a retry itself, although it has forwarded the first attempt.
+    ForwardedKeyForgotten,
+    /// A region reports no double.
+    DoubleUnreported,
     /// A region takes the share of a peer that it cannot reach, and that goes on selling.
     ShareSpentTwice,
     /// A region inherits a share without the members' reports.
@@ -60,7 +64,7 @@ pub enum Bug {
 
 impl Bug {
     /// All bugs.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 18] = [
         Self::AcknowledgedEarly,
         Self::TieToTheLatecomer,
         Self::IncarnationReused,
@@ -71,6 +75,8 @@ impl Bug {
         Self::XorDigests,
         Self::DuplicateAdmitted,
         Self::VoidWriteShown,
+        Self::ForwardedKeyForgotten,
+        Self::DoubleUnreported,
         Self::ShareSpentTwice,
         Self::InheritedUnreported,
         Self::VoidVersionAccepted,
@@ -92,6 +98,8 @@ impl Bug {
             Self::XorDigests => "XOR digests",
             Self::DuplicateAdmitted => "second process admitted",
             Self::VoidWriteShown => "void write shown",
+            Self::ForwardedKeyForgotten => "forwarded key forgotten",
+            Self::DoubleUnreported => "double unreported",
             Self::ShareSpentTwice => "share spent twice",
             Self::InheritedUnreported => "share inherited without reports",
             Self::VoidVersionAccepted => "void version accepted",

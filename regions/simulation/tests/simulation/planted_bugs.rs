@@ -80,6 +80,16 @@ fn a_void_write_that_shows_is_found() {
 }
 
 #[test]
+fn a_retry_that_is_decided_beside_its_forwarded_attempt_is_found() {
+    assert_found(Bug::ForwardedKeyForgotten, "retries behind slow links");
+}
+
+#[test]
+fn a_double_that_goes_unreported_is_found() {
+    assert_found(Bug::DoubleUnreported, "retries behind slow links");
+}
+
+#[test]
 fn a_share_that_is_spent_twice_is_found() {
     assert_found(Bug::ShareSpentTwice, "sales on both sides of a cut");
 }
