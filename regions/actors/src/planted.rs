@@ -161,6 +161,10 @@ pub(crate) fn forget_stored_keys(mut lookup: LedgerLookup) -> LedgerLookup {
     lookup
 }
 
+pub(crate) fn skips_detection() -> bool {
+    is_planted(Bug::DoubleUnreported)
+}
+
 /// Hides the time of a confirmed view.
 pub fn time_of_view(expiry_ms: Option<u64>) -> Option<u64> {
     expiry_ms.filter(|_| !is_planted(Bug::DeadlineJudgedLate))

@@ -55,6 +55,10 @@ impl Detection {
 
     /// Runs the detector. A failure, such as a full disk, only makes another run due.
     pub(super) fn run(&mut self) {
+        #[cfg(feature = "planted-bugs")]
+        if crate::planted::skips_detection() {
+            return;
+        }
         let result = self.detector.run(clock::wall_ms());
         if let Err(error) = &result {
             if !self.is_failing {
