@@ -44,6 +44,10 @@ pub enum Bug {
     DuplicateAdmitted,
     /// A region takes other regions' tentative writes for committed ones, so a void write shows.
     VoidWriteShown,
+    /// A region decides a retry itself, although it has forwarded the first attempt.
+    ForwardedKeyForgotten,
+    /// A region reports no double.
+    DoubleUnreported,
     /// A region takes the share of a peer that it cannot reach, and that goes on selling.
     ShareSpentTwice,
     /// A region inherits a share without the members' reports.
@@ -62,7 +66,7 @@ pub enum Bug {
 
 impl Bug {
     /// All bugs.
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 19] = [
         Self::AcknowledgedEarly,
         Self::TieToTheLatecomer,
         Self::IncarnationReused,
@@ -73,6 +77,8 @@ impl Bug {
         Self::XorDigests,
         Self::DuplicateAdmitted,
         Self::VoidWriteShown,
+        Self::ForwardedKeyForgotten,
+        Self::DoubleUnreported,
         Self::ShareSpentTwice,
         Self::InheritedUnreported,
         Self::VoidVersionAccepted,
@@ -95,6 +101,8 @@ impl Bug {
             Self::XorDigests => "XOR digests",
             Self::DuplicateAdmitted => "second process admitted",
             Self::VoidWriteShown => "void write shown",
+            Self::ForwardedKeyForgotten => "forwarded key forgotten",
+            Self::DoubleUnreported => "double unreported",
             Self::ShareSpentTwice => "share spent twice",
             Self::InheritedUnreported => "share inherited without reports",
             Self::VoidVersionAccepted => "void version accepted",
@@ -159,6 +167,10 @@ pub(crate) fn forget_stored_keys(mut lookup: LedgerLookup) -> LedgerLookup {
         lookup.records.drain(..lookup.stored);
     }
     lookup
+}
+
+pub(crate) fn skips_detection() -> bool {
+    is_planted(Bug::DoubleUnreported)
 }
 
 /// Hides the time of a confirmed view.
