@@ -11,6 +11,7 @@ use tombolo_datatypes::{DeltaBody, ItemState, RegisterDelta, Stock};
 use tombolo_protocol::decode_change;
 use tombolo_replication::escrow::Holders;
 use tombolo_replication::idempotency::LedgerLookup;
+use tombolo_replication::idempotency::deciders::{Attempt, Deciders};
 use tombolo_replication::incarnation::IncarnationVerdict;
 use tombolo_replication::intake::Input;
 use tombolo_replication::leader::{Condition, ItemCommand, WriteCommand};
@@ -171,6 +172,13 @@ pub(crate) fn forget_stored_keys(mut lookup: LedgerLookup) -> LedgerLookup {
 
 pub(crate) fn skips_detection() -> bool {
     is_planted(Bug::DoubleUnreported)
+}
+
+/// Ends the notes that earlier attempts of the same keys have left.
+pub(crate) fn forget_deciders(deciders: &mut Deciders, attempt: &Attempt) {
+    if is_planted(Bug::ForwardedKeyForgotten) {
+        deciders.forget(attempt);
+    }
 }
 
 /// Hides the time of a confirmed view.

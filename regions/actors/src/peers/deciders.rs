@@ -110,6 +110,8 @@ impl DeciderNotes {
     ) -> KeyedAttempt<'_> {
         let now_ms = monotonic_ms();
         let attempt = self.deciders().begin(keys, ms(life), now_ms);
+        #[cfg(feature = "planted-bugs")]
+        crate::planted::forget_deciders(&mut self.deciders(), &attempt);
         KeyedAttempt { notes: self, attempt: RefCell::new(Some(attempt)) }
     }
 
