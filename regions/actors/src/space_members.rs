@@ -58,7 +58,7 @@ pub(crate) fn start(actors: &Arc<Actors>) {
         return;
     }
     // A removal that the last run has proposed may still be agreed.
-    if actors.cluster().listed_space().is_some_and(|space| space.is_left_by(actors.name())) {
+    if actors.cluster().is_leaving_space() {
         actors.membership_status.stop_writes();
     }
     let copy = Arc::downgrade(actors);

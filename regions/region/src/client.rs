@@ -100,6 +100,8 @@ pub struct ClientContext {
     pub earlier_attempt: Option<RegionId>,
     /// The times of a write's steps, if this region made it.
     pub times: Option<WriteTimes>,
+    /// True once this region has found that it knows the key of an `earlier_attempt`.
+    is_own_key: bool,
     /// The last sequence that exists of each stream whose lost changes the request has waited for.
     lost_seqs: BTreeMap<ReplicaId, u64>,
     /// The start records that go with a forwarded response.
@@ -123,6 +125,7 @@ impl ClientContext {
             served_by: None,
             earlier_attempt: None,
             times: None,
+            is_own_key: false,
             lost_seqs: BTreeMap::new(),
             peer_starts: StartRecords::default(),
             view_expiry_ms: None,
@@ -269,7 +272,7 @@ impl<'a> Client<'a> {
         let keyed = options.identity.map(KeyedRequest::Change);
         let options = &self.authorize_write(writes, options)?;
         self.check_own_key(keyed).await?;
-        let attempt = self.begin_attempt(keyed);
+        let attempt = self.begin_attempt(keyed)?;
         let mut call = self.call(options.guarantees, Some(typed))?;
         call.attempt = attempt.as_ref();
         let served = call.write_items(writes, options).await;
@@ -305,7 +308,7 @@ impl<'a> Client<'a> {
         if keyed.is_some() {
             self.check_own_key(keyed).await?;
         }
-        let attempt = self.begin_attempt(keyed);
+        let attempt = self.begin_attempt(keyed)?;
         let mut call = self.call(guarantees, None)?;
         call.attempt = attempt.as_ref();
         let reply = call.await_session_for_write(table, version, version_use).await;

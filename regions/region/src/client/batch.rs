@@ -183,7 +183,7 @@ impl Client<'_> {
                 None => PartRoute::Here(Strategy::MultiLeader),
             };
             let decider = identity
-                .filter(|_| matches!(route, PartRoute::Here(_)))
+                .filter(|_| !matches!(route, PartRoute::Home(_)))
                 .and_then(|identity| deciders.peer_of(KeyedRequest::table_key(identity, name)));
             match routes.iter_mut().find(|(known, peer, _)| *known == route && *peer == decider) {
                 Some((_, _, indices)) => indices.extend(of_table),
@@ -230,7 +230,7 @@ impl Client<'_> {
         options: &WriteOptions,
         deadline: Instant,
     ) -> Result<PartOutcome, RequestError> {
-        let attempt = self.begin_attempt(part.keyed(options));
+        let attempt = self.begin_attempt(part.keyed(options))?;
         let outcome = self.write_part(part, options, attempt.as_ref(), deadline).await;
         decider::finish(attempt.as_ref());
         outcome
@@ -245,8 +245,12 @@ impl Client<'_> {
     ) -> Result<PartOutcome, RequestError> {
         let BatchPart { route, writes, .. } = part;
         let typed = || ItemRequest::Batch { writes: writes.to_vec(), options: *options };
+        // An earlier attempt has passed the part on whole if it did not know its table yet.
+        let is_passed_on = attempt.is_some_and(Attempt::has_peer);
         let key_writer = match *route {
-            PartRoute::ByKey(key_writer) if key_writer.routes_each_entry() => Some(key_writer),
+            PartRoute::ByKey(key_writer) if key_writer.routes_each_entry() && !is_passed_on => {
+                Some(key_writer)
+            }
             _ => {
                 let mut call = self.call(options.guarantees, Some(&typed))?;
                 call.attempt = attempt;

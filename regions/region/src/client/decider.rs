@@ -15,7 +15,7 @@ mod records;
 use core::time::Duration;
 
 use tombolo_actors::forwarding::NOT_DONE;
-use tombolo_actors::{KeyedAttempt, RequestError};
+use tombolo_actors::{KeyedAttempt, RequestError, SubmitError};
 use tombolo_causality::RegionId;
 use tombolo_replication::idempotency::deciders::Decider;
 use tombolo_replication::read_router::Hop;
@@ -42,6 +42,13 @@ pub(super) enum Passed {
     Declined,
 }
 
+impl Attempt<'_> {
+    /// Returns true if an earlier attempt may have reached a peer.
+    pub(super) fn has_peer(&self) -> bool {
+        self.notes.peer().is_some()
+    }
+}
+
 /// Ends `attempt` once its call has a result.
 pub(super) fn finish(attempt: Option<&Attempt<'_>>) {
     if let Some(attempt) = attempt {
@@ -51,14 +58,26 @@ pub(super) fn finish(attempt: Option<&Attempt<'_>>) {
 
 impl<'a> Client<'a> {
     /// Begins an attempt, if the request has a key and comes from its client.
-    pub(super) fn begin_attempt<'r>(&self, request: Option<KeyedRequest<'r>>) -> Option<Attempt<'r>>
+    ///
+    /// A region that leaves its space takes only its own keys. It may have relayed a retry while this request arrived.
+    pub(super) fn begin_attempt<'r>(
+        &self,
+        request: Option<KeyedRequest<'r>>,
+    ) -> Result<Option<Attempt<'r>>, SubmitError>
     where
         'a: 'r,
     {
-        let request = request.filter(|_| self.context.hop == Hop::First)?;
+        let Some(request) = request.filter(|_| self.context.hop == Hop::First) else {
+            return Ok(None);
+        };
         let life = request.life(self.region.settings());
         let notes = self.region.peers().deciders().begin(request.keys(), life);
-        Some(Attempt { request, notes })
+        // The check follows the beginning, so that a retry after it finds the running attempt.
+        if !self.context.is_own_key && self.region.cluster().is_leaving_space() {
+            notes.finish();
+            return Err(SubmitError::Leaving);
+        }
+        Ok(Some(Attempt { request, notes }))
     }
 
     /// If the caller only asks for this region's own keys, refuses a request unless one of its `parts` has been here.
@@ -73,6 +92,7 @@ impl<'a> Client<'a> {
         for part in parts {
             if Box::pin(part.is_known(self.region, self.context)).await? {
                 self.context.earlier_attempt = None;
+                self.context.is_own_key = true;
                 return Ok(());
             }
         }
@@ -83,14 +103,14 @@ impl<'a> Client<'a> {
 impl<'a> ClientCall<'a> {
     /// Returns the call's attempt if any region could decide `write`, as far as this one knows.
     pub(super) fn attempt_to_route(&mut self, write: &ItemWrite) -> Option<&'a Attempt<'a>> {
-        self.attempt?;
+        let is_alone = matches!(self.attempt?.request, KeyedRequest::Change(_));
         let view = self.region.data().borrow_view();
         let table = view.catalog().by_name(&write.table);
         if table.is_some_and(|table| table.shape.strategy.home().is_some()) {
             return None;
         }
         if self.guarantees.is_global
-            || table.is_some_and(|table| data_types::is_claim(table, &write.operation))
+            || is_alone && table.is_some_and(|table| data_types::is_claim(table, &write.operation))
         {
             self.attempt = None;
         }
@@ -99,7 +119,7 @@ impl<'a> ClientCall<'a> {
 
     /// Returns true if an earlier attempt may be in another region, which then waits for the session.
     pub(super) fn has_other_decider(&self, attempt: &Attempt<'_>) -> bool {
-        self.context.earlier_attempt.is_some() || attempt.notes.peer().is_some()
+        self.context.earlier_attempt.is_some() || attempt.has_peer()
     }
 
     /// Passes the call on to `peer`, unless an earlier attempt has another decider.

@@ -103,6 +103,11 @@ impl Cluster<'_> {
         let id = self.0.settings().space?.id;
         self.0.process().spaces.get().list.as_ref()?.get(id).cloned()
     }
+
+    /// Returns true if the list says that this region leaves this space.
+    pub fn is_leaving_space(self) -> bool {
+        self.listed_space().is_some_and(|space| space.is_left_by(self.0.name()))
+    }
 }
 
 impl Actors {
