@@ -177,6 +177,12 @@ void test("a table changes once a majority has agreed, and the session covers th
     await assert.rejects(db.table("labels"), { code: "no_such_table" });
 });
 
+void test("an agreed change passes its warning on", async () => {
+    const pending = answer(503, { code: "definition_pending", outcome: "applied_locally", warning: "few copies" });
+    const table = await client(meeting(pending)).alterTable("hits", { ttl_ms: 60_000 });
+    assert.equal(table.warning, "few copies");
+});
+
 void test("new quorums and an undecided definition stay in doubt", async () => {
     const pending = (outcome: string) => client(meeting(answer(503, { code: "definition_pending", outcome })));
     const quorums = { strategy: { mode: "quorum", r: 1 } } as const;

@@ -245,7 +245,7 @@ export class Cluster {
         if (!table || (defines.altersStrategy && table.strategy.mode === "quorum")) return undefined;
         // The token of a refusal does not cover the definition.
         this.session.add(await withView(this.#send, region, defines.table));
-        return table;
+        return problem.warning === undefined ? table : { ...table, warning: problem.warning };
     }
 }
 

@@ -208,6 +208,8 @@ export interface Table extends Definition {
     id: string;
     strategy: Strategy;
     regions: string[];
+    /** A guarantee that the table lacks, or that a change could not keep. */
+    warning?: string;
 }
 
 /** The state of an index in one region. */
@@ -229,6 +231,8 @@ export interface Problem {
     index?: number;
     /** For `allowance_exhausted`: the share of each region. */
     shares?: Record<string, number>;
+    /** For `definition_pending`: a guarantee that does not hold yet. */
+    warning?: string;
     /** The regions that the request waits for. */
     regions?: string[];
     /** For `outside_space`: the space, its regions, and the URLs of some of them. */

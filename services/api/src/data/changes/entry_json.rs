@@ -77,7 +77,8 @@ fn add_other_author(out: &mut JsonBody, value: &ItemValue, change: WriteId) {
         ItemValue::Json(_, written) | ItemValue::Clamped(_, written) => *written,
         ItemValue::Siblings(siblings) => siblings.last().map_or(change, |(_, written)| *written),
     };
-    if shown != change {
+    // The stamps differ if the item keeps the rank of a claim.
+    if shown.dot != change.dot {
         let author = shown.dot.replica.region;
         out.extend_from_slice(b"\"value_written_at\":\"");
         out.extend_from_slice(&rfc3339::format(shown.stamp.millis()));

@@ -20,7 +20,7 @@ const ATTEMPTS_MAX: usize = 8;
 pub(super) async fn alter(
     cx: &ApiContext,
     grants: &Grants,
-    mut requested: TableCommand,
+    requested: TableCommand,
     body: &JsonText,
 ) -> Result<TableAnswer, Problem> {
     let region = &cx.region;
@@ -37,8 +37,9 @@ pub(super) async fn alter(
         command.condition = Some(unchanged(table.as_deref(), requested.condition.as_ref()));
         match region.cluster().call_table(command, ConfirmationScope::Everywhere).await {
             Err(TableError::Submit(SubmitError::Refused(WriteRefusal::VersionMismatch))) => {}
-            // The first step of a change of quorums has met the client's condition.
-            Err(TableError::Overtaken) => requested.condition = None,
+            // A change of quorums was overtaken between its steps. A client that has named a version must learn that.
+            Err(TableError::Overtaken)
+                if !matches!(requested.condition, Some(Condition::Versions(_))) => {}
             decided => return Ok(decided?),
         }
         // An empty alteration checks the client's own condition, and brings the agreed table here.

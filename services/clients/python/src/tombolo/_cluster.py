@@ -267,6 +267,9 @@ class Cluster:
             return None
         # The token of a refusal does not cover the definition.
         self.session.add(await with_view(self.sender, region, call.defines))
+        if warning := refusal.problem.get("warning"):
+            logging.getLogger("tombolo").warning(warning)
+            return {**shown.result, "warning": warning}
         return shown.result
 
 

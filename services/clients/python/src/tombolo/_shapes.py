@@ -206,6 +206,8 @@ class Table(Definition):
     name: str
     id: str
     regions: list[str]
+    # A guarantee that the table lacks, or that a change could not keep.
+    warning: NotRequired[str]
 
 
 class Difference(TypedDict):
@@ -241,6 +243,8 @@ class Problem(TypedDict):
     index: NotRequired[int]
     # For `allowance_exhausted`: the share of each region.
     shares: NotRequired[dict[str, int]]
+    # For `definition_pending`: a guarantee that does not hold yet.
+    warning: NotRequired[str]
     # The regions that the request waits for.
     regions: NotRequired[list[str]]
     # For `outside_space`: the space, its regions, and the URLs of some of them.
