@@ -19,6 +19,8 @@ pub(crate) const STACK_BYTES_MAX: usize = 1 << 20;
 pub(crate) enum CallLimit {
     Steps,
     Memory,
+    /// The engine throws `null` if it has no memory for an error, but so can a function.
+    MemoryOrNull,
     Stack,
     Watchdog,
 }
@@ -66,6 +68,7 @@ impl fmt::Display for CallLimit {
             Self::Watchdog => f.write_str("the processor time that a call may take"),
             Self::Steps => write!(f, "{STEPS_MAX} steps"),
             Self::Memory => write!(f, "{} MiB of memory", HEAP_BYTES_MAX >> 20),
+            Self::MemoryOrNull => write!(f, "{}, or has thrown null", Self::Memory),
             Self::Stack => write!(f, "{} MiB of stack", STACK_BYTES_MAX >> 20),
         }
     }

@@ -176,9 +176,8 @@ fn watch<'js>(
 
 /// Returns the limit that `error` reports. It calls no function, because the stack may be full.
 fn limit_behind(error: &Value<'_>) -> Option<CallLimit> {
-    // The engine throws `null` if it has no memory for an error.
     if error.is_null() {
-        return Some(CallLimit::Memory);
+        return Some(CallLimit::MemoryOrNull);
     }
     let text = |name| error.as_exception()?.get::<_, String>(name).ok();
     if text("name")? == "InternalError" {

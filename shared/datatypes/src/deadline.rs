@@ -126,16 +126,16 @@ impl ItemState {
         latest
     }
 
-    /// Returns the writes that the `pruned` state lacks, and whose deadlines no reader sees. They would keep the expired
-    /// item from being collected. The loser of a register is one, and so is a concurrent deletion of a set.
+    /// Returns true for a flag with a deadline. If a concurrent deletion arrives, its losing writes decide its expiry.
+    pub fn losers_may_set_deadline(&self) -> bool {
+        self.data_type() == DataType::Flag && self.may_expire()
+    }
+
+    /// Returns a register's losing writes that the `pruned` state lacks. No reader sees their deadlines, but they would
+    /// keep the expired winner from being collected.
     pub fn unseen_deadlines(&self, pruned: &Self) -> VersionVector {
-        let has_unseen = match self.register() {
-            Some(register) => {
-                register.live.latest().and_then(|it| self.expiry_of(it.dot)).is_some()
-            }
-            None => self.merged_deadline() != self.collectable_at(),
-        };
-        if !has_unseen {
+        let winner = self.register().and_then(|register| register.live.latest());
+        if winner.and_then(|it| self.expiry_of(it.dot)).is_none() {
             return VersionVector::new();
         }
         let left = pruned.root().writes(None);

@@ -14,6 +14,7 @@ use crate::schema::Survey;
 const UNKNOWN_DATABASE: &str = "SQLSTATE 3D000";
 const MISSING_RIGHT: &str = "SQLSTATE 42501";
 const KNOWS: &str = "this node knows that its region had data";
+const OTHER_SETTINGS: &str = "if the node first ran with another storage.url, cluster.id or region.name, give it a new directory";
 
 /// A node's next step.
 #[derive(Debug)]
@@ -75,7 +76,9 @@ impl NodeMemory {
             },
         };
         Ok(Admission::Wait(match self.known {
-            Some(_) => format!("{KNOWS}, but schema {schema} {problem}; {ways_out}"),
+            Some(_) => {
+                format!("{KNOWS}, but schema {schema} {problem}; {ways_out}; {OTHER_SETTINGS}")
+            }
             None => format!("schema {schema} {problem}, as during a restore; {ways_out}"),
         }))
     }

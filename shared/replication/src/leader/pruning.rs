@@ -68,6 +68,9 @@ impl Pruning {
         if !is_idle || !Self::covers(table) || has_wholly_expired(state, now_ms) {
             return None;
         }
+        if state.losers_may_set_deadline() {
+            return None;
+        }
         let resolver = table.resolver.resolver();
         let mut state = state.clone();
         state.collect_tombstones(catalog.horizon_in(&item.table));

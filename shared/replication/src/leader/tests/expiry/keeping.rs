@@ -54,15 +54,15 @@ fn flag(winning: Ttl, losing: Ttl) -> [Site; 3] {
 }
 
 #[test]
-fn a_flag_does_not_expire_after_its_conflict_is_dismissed_or_pruned() {
+fn a_flag_does_not_expire_after_its_conflict_is_dismissed() {
     let mut all = flag(Ttl::After(5), Ttl::Never);
-    for (at, choice) in [(0, DISMISS), (1, UNDO), (2, DISMISS), (1, PRUNE)] {
+    for (at, choice) in [(0, DISMISS), (1, UNDO), (2, DISMISS)] {
         all[at].tidy(200, choice);
         assert!(all[at].log.last().unwrap().deltas()[0].delta.keeps_deadlines());
         exchange(&mut all);
         assert!(all.iter().all(|site| site.shows(999) == Some(("true".into(), None))));
     }
-    assert!(!all[0].state.as_ref().unwrap().is_contested());
+    assert_eq!(all[1].prune(), None);
     all[2].write(300, put("true"), Ttl::After(5)).unwrap();
     assert_eq!(all[2].collectable_at(), Some(305));
 }
@@ -99,7 +99,7 @@ fn a_pruned_loser_does_not_keep_an_expired_register_from_being_collected() {
 }
 
 #[test]
-fn a_concurrent_deletion_does_not_keep_a_pruned_set_from_being_collected() {
+fn a_pruning_leaves_the_deadlines_of_a_set_with_a_concurrent_deletion() {
     let mut all = newest_sites(&shape(DataType::Set));
     all[0].write(90, put("[1]"), Ttl::Never).unwrap();
     exchange(&mut all);
@@ -109,7 +109,7 @@ fn a_concurrent_deletion_does_not_keep_a_pruned_set_from_being_collected() {
     assert_eq!(all[2].collectable_at(), None);
     assert_eq!(all[2].prune(), Some(1));
     assert_eq!(all[2].shows(109), Some(("[1]".into(), Some(110))));
-    assert_eq!(all[2].collectable_at(), Some(110));
+    assert_eq!(all[2].collectable_at(), None);
 }
 
 #[test]
@@ -120,14 +120,22 @@ fn a_dismissal_from_before_the_upgrade_keeps_its_meaning() {
     exchange(&mut all);
     all[2].tidy(102, DISMISS);
     assert_eq!(all[2].log.last().unwrap().protocol_min(), 3);
-    assert_eq!(all[2].prune(), None, "the pruning waits for the upgrade");
     exchange(&mut all);
     upgrade(&mut all);
     assert_eq!(all[2].shows(104), Some(("true".into(), Some(105))));
+}
+
+#[test]
+fn the_pruning_of_an_item_with_a_deadline_waits_for_the_upgrade() {
+    let mut all = sites(&shape(DataType::Register));
+    all[0].write(100, put("1"), Ttl::After(50)).unwrap();
+    all[1].write(101, put("2"), Ttl::After(4)).unwrap();
+    exchange(&mut all);
+    assert_eq!(all[2].prune(), None);
+    upgrade(&mut all);
     assert_eq!(all[2].prune(), Some(1));
     assert_eq!(all[2].log.last().unwrap().protocol_min(), 6);
-    assert_eq!(all[2].shows(104), Some(("true".into(), Some(105))));
-    assert_eq!(all[2].collectable_at(), Some(105));
+    assert_eq!(all[2].shows(104), Some(("2".into(), Some(105))));
 }
 
 /// The regions that have a losing write when one of them prunes or dismisses it.
