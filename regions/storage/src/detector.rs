@@ -4,15 +4,17 @@
 //! after a crash notes the change again. The anomalies themselves are in a file.
 
 use core::time::Duration;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use tombolo_causality::Dot;
 use tombolo_protocol::decode_change;
 use tombolo_replication::Change;
-use tombolo_replication::anomaly::{Anomaly, AnomalyKind, AnomalyLog, Candidate, Note};
-use tombolo_replication::idempotency::LedgerLimits;
+use tombolo_replication::anomaly::{Anomaly, AnomalyKind, AnomalyLog, Candidate, Note, Suspect};
+use tombolo_replication::idempotency::{
+    BatchPlace, IdempotencyKeyHash, LedgerLimits, LedgerRecord,
+};
 
 use crate::disk::Disk;
 use crate::journal::JournalReader;
@@ -107,7 +109,7 @@ impl Detector {
                 Note::Suspect(suspect) => Some(suspect),
                 Note::EarlyExpiry(..) => None,
             });
-            let records = view.executions(suspects.clone().map(|it| it.request.key).collect())?;
+            let records = records_of(view, suspects.clone())?;
             for suspect in suspects {
                 let Some(records) = records.get(&suspect.request.key) else { continue };
                 candidates.extend(Candidate::new(suspect, records, self.limits, view.catalog()));
@@ -144,6 +146,28 @@ impl Detector {
         }
         Ok(candidates)
     }
+}
+
+/// Returns the records of the suspects' requests. Each record of a batch tells where the next one begins.
+fn records_of<'a>(
+    view: &View,
+    suspects: impl Iterator<Item = &'a Suspect> + Clone,
+) -> Result<BTreeMap<IdempotencyKeyHash, Vec<Arc<LedgerRecord>>>, StorageError> {
+    let single = suspects.clone().filter(|suspect| !suspect.is_batch);
+    let mut records = view.executions(single.map(|suspect| suspect.request.key).collect())?;
+    let batches = suspects.filter(|suspect| suspect.is_batch);
+    let mut wanted: Vec<_> =
+        batches.map(|suspect| BatchPlace { batch: suspect.request.key, start: 0 }).collect();
+    let mut asked = BTreeSet::new();
+    while !wanted.is_empty() {
+        let keys = wanted.drain(..).map(BatchPlace::key).filter(|key| asked.insert(*key));
+        for record in view.executions(keys.collect())?.into_values().flatten() {
+            let Some(place) = record.record.place else { continue };
+            wanted.push(BatchPlace { start: record.record.entries().end, ..place });
+            records.entry(place.batch).or_default().push(record);
+        }
+    }
+    Ok(records)
 }
 
 /// Reads up to `count` changes of a stream that end with `last`. It returns none if the journal lacks the first.

@@ -94,6 +94,8 @@ pub(crate) enum RecordedBodyV1<'a, Items> {
     Refused(&'a str, &'a str),
     /// The life of the record in seconds, and the items.
     ShortLived(core::num::NonZeroU32, Items),
+    /// The key of the batch, the entries before the sub-batch, the life of the record, and the items.
+    SubBatch([u8; 16], usize, Option<core::num::NonZeroU32>, Items),
 }
 
 #[derive(Serialize, Deserialize)]

@@ -259,7 +259,11 @@ impl RecordedBody {
 
 impl IdempotencyRecord {
     fn protocol_min(&self) -> u8 {
-        self.response.body.protocol_min().max(needs(Self::LIFE_PROTOCOL_MIN, self.life_s.is_some()))
+        self.response
+            .body
+            .protocol_min()
+            .max(needs(Self::LIFE_PROTOCOL_MIN, self.life_s.is_some()))
+            .max(needs(crate::idempotency::BatchPlace::PROTOCOL_MIN, self.place.is_some()))
     }
 }
 

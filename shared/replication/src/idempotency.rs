@@ -5,6 +5,7 @@
 pub mod deciders;
 mod identity;
 mod ledger;
+mod sub_batch;
 
 use core::iter::zip;
 use core::num::NonZeroU32;
@@ -16,6 +17,7 @@ use tombolo_resolvers::{Siblings, VisibleItem, VisibleValue, WriteId};
 
 pub use self::identity::RequestIdentity;
 pub use self::ledger::{LedgerLimits, LedgerLookup, LedgerUse, keys_are_on_disk};
+pub use self::sub_batch::BatchPlace;
 use crate::request::{Failure, Item, ItemValue, Returns, WrittenItem};
 use crate::tentative::Fate;
 use crate::{Body, Catalog, Change, ConflictRecord, ItemKey, TableDefinition, TableId};
@@ -58,6 +60,8 @@ pub struct IdempotencyRecord {
     pub response: RecordedResponse,
     /// The shorter life that the client has asked for. Only a response with [`RecordedBody::Items`] has one.
     pub life_s: Option<NonZeroU32>,
+    /// The place of a sub-batch in a batch of several entries. Only a response with [`RecordedBody::Items`] has one.
+    pub place: Option<BatchPlace>,
 }
 
 impl IdempotencyRecord {
@@ -190,10 +194,7 @@ impl LedgerRecord {
 
     /// Returns the response for each item of the request.
     pub fn responses(&self) -> &[RecordedResponse] {
-        match &self.record.response.body {
-            RecordedBody::Items(responses) => responses,
-            _ => core::slice::from_ref(&self.record.response),
-        }
+        self.record.responses()
     }
 }
 

@@ -2,7 +2,6 @@
 
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_replication::ItemKey;
-use tombolo_replication::idempotency::IdempotencyKeyHash;
 
 use super::Oracle;
 use super::authors::requested_by;
@@ -17,8 +16,6 @@ pub(crate) struct CountedWrite {
     pub(crate) dot: Dot,
     /// The epoch of the table's home, if it has one.
     pub(crate) epoch: u32,
-    /// The key in the change's idempotency record. A batch derives several from its own.
-    pub(crate) key: Option<IdempotencyKeyHash>,
     /// The regions that may have got its effect by a state transfer.
     pub(crate) transferred_to: Vec<RegionIndex>,
 }
@@ -49,7 +46,6 @@ impl Oracle {
                 item: ItemKey { table: delta.table, key: delta.key.clone() },
                 dot,
                 epoch: change.stamp.epoch().reign,
-                key: change.idempotency.as_ref().map(|record| record.request.key),
                 transferred_to: (0..self.names.len()).filter(is_transferred).collect(),
             }));
         }

@@ -107,6 +107,28 @@ fn attempts_in_three_regions_are_reported_with_calls_that_correct_them_once() {
 }
 
 #[test]
+fn the_doubles_of_a_batch_are_reported_although_each_region_has_divided_it_in_its_own_way() {
+    let cluster = LocalCluster::start();
+    let [a, b, _] = cluster.all();
+    a.define("points", "counter");
+    cluster.control_links("pause");
+    a.increment("points", "k", 100);
+    // Only `b` writes the first entry, so it needs a new change for the second.
+    let batch = json!({"writes": [
+        {"table": "points", "key": "k", "patch": {"increment": 1}, "if_none_match": "*"},
+        {"table": "points", "key": "k", "patch": {"increment": 2}},
+        {"table": "points", "key": "l", "patch": {"increment": 3}},
+    ]});
+    for region in [a, b] {
+        send_keyed(region, "POST", "/v1/batch", &batch);
+    }
+    cluster.control_links("resume");
+    let expected = json!([["points", "k", 2], ["points", "l", 3]]);
+    let reports = cluster.all().map(|region| await_anomalies(region, &expected));
+    assert!(reports.iter().all(|report| corrections(report) == corrections(&reports[0])));
+}
+
+#[test]
 fn a_doubled_edit_is_corrected_where_later_edits_have_moved_it() {
     let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tombolo_datatypes::{JsonText, RegisterState, Write};
 use tombolo_replication::IdempotencyRecord;
 use tombolo_replication::idempotency::{
-    IdempotencyKeyHash, IdempotentRequest, RecordedBody, RecordedResponse, RequestHash,
+    BatchPlace, IdempotencyKeyHash, IdempotentRequest, RecordedBody, RecordedResponse, RequestHash,
 };
 use tombolo_replication::request::{ErrorCode, Failure};
 use tombolo_resolvers::Siblings;
@@ -26,13 +26,18 @@ pub(crate) fn encode<'a>(
     record: &'a IdempotencyRecord,
     replicas: &mut ReplicaTable,
 ) -> Result<IdempotencyV1<'a>, EncodeError> {
-    let IdempotencyRecord { request, response, life_s } = record;
+    let IdempotencyRecord { request, response, life_s, place } = record;
     require("recorded deadline", response.expires_at_ms.is_none())?;
     let context = replicas.vector(&response.context)?;
-    let body = match (encode_body(&response.body, replicas, encode_items)?, life_s) {
-        (body, None) => body,
-        (RecordedBodyV1::Items(items), Some(life_s)) => RecordedBodyV1::ShortLived(*life_s, items),
-        (_, Some(_)) => return Err(EncodeError::Unencodable { what: "life of a record" }),
+    let body = match (encode_body(&response.body, replicas, encode_items)?, *life_s, place) {
+        (body, None, None) => body,
+        (RecordedBodyV1::Items(items), life_s, Some(BatchPlace { batch, start })) => {
+            RecordedBodyV1::SubBatch(batch.0, *start, life_s, items)
+        }
+        (RecordedBodyV1::Items(items), Some(life_s), None) => {
+            RecordedBodyV1::ShortLived(life_s, items)
+        }
+        _ => return Err(EncodeError::Unencodable { what: "life or place of a record" }),
     };
     Ok(IdempotencyV1 {
         name: request.key.0,
@@ -103,11 +108,16 @@ pub(crate) fn decode(
     let body = decode_body(&wire.body, replicas, |items| decode_items(items, replicas))?;
     let context = replicas.vector(&wire.context)?;
     let response = RecordedResponse { existed: wire.existed, context, expires_at_ms: None, body };
-    let life_s = match wire.body {
-        RecordedBodyV1::ShortLived(life_s, _) => Some(life_s),
-        _ => None,
-    };
-    Ok(IdempotencyRecord { request, response, life_s })
+    let mut record = IdempotencyRecord { request, response, life_s: None, place: None };
+    match wire.body {
+        RecordedBodyV1::ShortLived(life_s, _) => record.life_s = Some(life_s),
+        RecordedBodyV1::SubBatch(batch, start, life_s, _) => {
+            record.life_s = life_s;
+            record.place = Some(BatchPlace { batch: IdempotencyKeyHash(batch), start });
+        }
+        _ => {}
+    }
+    Ok(record)
 }
 
 fn decode_items(
@@ -155,8 +165,8 @@ fn decode_body<Items>(
             ErrorCode::named(code),
             (*detail).to_owned(),
         ))),
-        RecordedBodyV1::Items(responses) | RecordedBodyV1::ShortLived(_, responses) => {
-            RecordedBody::Items(items(responses)?)
-        }
+        RecordedBodyV1::Items(responses)
+        | RecordedBodyV1::ShortLived(_, responses)
+        | RecordedBodyV1::SubBatch(.., responses) => RecordedBody::Items(items(responses)?),
     })
 }

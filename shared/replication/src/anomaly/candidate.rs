@@ -9,7 +9,7 @@ use tombolo_causality::Dot;
 use tombolo_datatypes::{Addition, Delta, Tally};
 
 use super::{Attempt, Double, Suspect};
-use crate::idempotency::{LedgerLimits, LedgerRecord, RecordedResponse};
+use crate::idempotency::{BatchPlace, LedgerLimits, LedgerRecord, RecordedResponse};
 use crate::{Catalog, Change, ItemKey};
 
 /// A write whose request another region has executed too.
@@ -33,9 +33,13 @@ impl Candidate {
         let is_rival = |record: &&Arc<LedgerRecord>| {
             // A client may use a key again after its life.
             let apart_ms = record.stamp.millis().abs_diff(suspect.stamp.millis());
-            record.record.request == suspect.request
-                && record.dot.replica != suspect.dot.replica
-                && !suspect.deps.contains(&record.dot)
+            let entries = record.record.entries();
+            let is_concurrent =
+                record.dot.replica != suspect.dot.replica && !suspect.deps.contains(&record.dot);
+            record.record.whole_request() == suspect.request
+                && entries.start < suspect.entries.end
+                && suspect.entries.start < entries.end
+                && (is_concurrent || entries.start != suspect.entries.start)
                 && apart_ms <= record.life_ms(limits)
                 && !record.is_void(catalog)
         };
@@ -57,10 +61,11 @@ impl Candidate {
                 *addition = delta.addition(None);
             }
         } else if let Some(record) = LedgerRecord::of(change) {
+            let first = self.suspect.entries.start;
             let entries = record.responses().iter().enumerate();
             let mut written = entries.filter(|(_, response)| is_written(&record, response));
             let attempt = Attempt::new(&record, delta.addition(self.suspect.tally_before));
-            self.own = written.nth(index).map(|(place, _)| (attempt, place));
+            self.own = written.nth(index).map(|(place, _)| (attempt, first + place));
         }
     }
 
@@ -88,10 +93,16 @@ impl Candidate {
         let (own, place) = self.own?;
         // A batch may have refused this entry in one region only.
         let rivals = self.rivals.into_iter().filter(|(record, _)| {
-            record.responses().get(place).is_some_and(|response| is_written(record, response))
+            let at = place.checked_sub(record.record.entries().start);
+            at.and_then(|at| record.responses().get(at))
+                .is_some_and(|response| is_written(record, response))
         });
         let attempts = rivals.map(|(record, addition)| Attempt::new(&record, addition));
-        let double = Double::new(self.suspect.request.key, attempts.chain([own]));
+        let mut key = self.suspect.request.key;
+        if self.suspect.is_batch {
+            key = BatchPlace { batch: key, start: place }.key();
+        }
+        let double = Double::new(key, attempts.chain([own]));
         double.has_surplus().then_some((self.suspect.item, double))
     }
 

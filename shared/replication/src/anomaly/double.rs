@@ -15,7 +15,7 @@ use crate::{Catalog, TableDefinition};
 /// The attempts of one request that have all changed an item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Double {
-    /// The request's key, as the ledger knows it.
+    /// The request's key, as the ledger knows it. Each entry of a batch has its own.
     pub key: IdempotencyKeyHash,
     /// The attempts, earliest first. Each has added something.
     attempts: Vec<Attempt>,

@@ -1,8 +1,9 @@
 //! The applier notes the writes that may be part of an anomaly.
 //!
 //! It runs in the leader, so it reads neither the ledger nor the disk. A write that has seen all earlier writes of its
-//! item needs no note.
+//! item needs no note, unless it continues a batch.
 
+use core::ops::Range;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
@@ -25,8 +26,12 @@ pub enum Note {
 /// A keyed increment or edit that is concurrent with another write of its item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Suspect {
-    /// Its request.
+    /// Its whole request.
     pub request: IdempotentRequest,
+    /// True if the request is a batch, which each region may have divided in its own way.
+    pub is_batch: bool,
+    /// The entries of the request that its change answers.
+    pub(super) entries: Range<usize>,
     pub(super) item: ItemKey,
     pub(super) dot: Dot,
     pub(super) stamp: HybridTimestamp,
@@ -38,8 +43,12 @@ pub struct Suspect {
 impl Note {
     /// True if the write of `delta` to `state` may need a note. The applier then keeps `state` during the join.
     pub(crate) fn is_possible(change: &Change, delta: &Delta, state: &ItemState) -> bool {
-        (change.idempotency.is_some() || EarlyExpiry::is_possible(change, delta))
-            && !change.has_seen_all(state.context())
+        let record = change.idempotency.as_ref();
+        // The author may have received another attempt between two sub-batches of its own.
+        let is_continuation = record.is_some_and(|record| record.entries().start > 0);
+        is_continuation
+            || (record.is_some() || EarlyExpiry::is_possible(change, delta))
+                && !change.has_seen_all(state.context())
     }
 
     /// Returns the note about a write for which one [is possible](Self::is_possible).
@@ -54,13 +63,15 @@ impl Note {
         if let Some(expiry) = EarlyExpiry::of(change, delta, resolver, before, after) {
             return Some(Self::EarlyExpiry(item.clone(), expiry));
         }
-        let request = change.idempotency.as_ref()?.request;
+        let record = change.idempotency.as_ref()?;
         if delta.addition(None) == Addition::Nothing {
             return None;
         }
         let is_new = !before.context().contains(&change.dot);
         Some(Self::Suspect(Suspect {
-            request,
+            request: record.whole_request(),
+            is_batch: record.place.is_some(),
+            entries: record.entries(),
             item: item.clone(),
             dot: change.dot,
             stamp: change.stamp.time(),

@@ -26,6 +26,16 @@ impl From<IdempotentRequest> for RequestIdentity {
     }
 }
 
+impl IdempotencyKeyHash {
+    fn of_part(self, part: &[u8]) -> Self {
+        Self(RunningHash(self.0).after(part).0)
+    }
+
+    pub(super) fn of_sub_batch(self, start: usize) -> Self {
+        self.of_part(&(start as u64).to_le_bytes())
+    }
+}
+
 impl RequestIdentity {
     /// Returns the keys under which the request may be recorded, the current one first.
     pub fn keys(&self) -> impl Iterator<Item = IdempotencyKeyHash> + use<> {
@@ -35,7 +45,10 @@ impl RequestIdentity {
     /// Derives the identity of one `part` of the request, under each of its keys.
     #[must_use]
     pub fn of_part(self, part: &[u8]) -> Self {
-        let derive = |key: IdempotencyKeyHash| IdempotencyKeyHash(RunningHash(key.0).after(part).0);
+        self.derived(|key| key.of_part(part))
+    }
+
+    fn derived(self, derive: impl Fn(IdempotencyKeyHash) -> IdempotencyKeyHash) -> Self {
         let request = IdempotentRequest { key: derive(self.request.key), ..self.request };
         Self { request, legacy_key: self.legacy_key.map(derive), ..self }
     }
@@ -58,6 +71,6 @@ impl RequestIdentity {
     /// Derives the identity of the sub-batch that begins after `start` entries of its table.
     #[must_use]
     pub fn of_sub_batch(self, start: usize) -> Self {
-        self.of_part(&(start as u64).to_le_bytes())
+        self.derived(|key| key.of_sub_batch(start))
     }
 }

@@ -14,7 +14,7 @@ use super::write::PreparedEntry;
 use super::{
     Decided, DecidedItem, Effect, ItemCommand, Leader, PerItem, WriteCommand, WriteRefusal,
 };
-use crate::idempotency::{LedgerRecord, RecordedResponse, RequestIdentity};
+use crate::idempotency::{BatchPlace, LedgerRecord, RecordedResponse, RequestIdentity};
 use crate::request::{Failure, Returns};
 use crate::tentative::CommitPoint;
 use crate::{ItemKey, TableId};
@@ -128,6 +128,12 @@ impl BatchEntries {
         Some(identity.of_sub_batch(self.sub_batch_start()))
     }
 
+    /// Returns the place of the next sub-batch, if the entries have a key and can be divided.
+    fn next_place(&self) -> Option<BatchPlace> {
+        let identity = self.identity.filter(|_| self.items.len() > 1)?;
+        Some(BatchPlace { batch: identity.request.key, start: self.sub_batch_start() })
+    }
+
     /// Passes the entries that the next sub-batch's `record` answers, and returns their items. The record replaces
     /// all results from [`Self::sub_batch_start`] on.
     pub fn repeat(&mut self, record: &LedgerRecord) -> Vec<ItemKey> {
@@ -217,6 +223,7 @@ impl Leader {
         entries: PerItem<PreparedEntry>,
     ) -> Result<SubBatch, WriteRefusal> {
         batch.command.request = batch.next_identity();
+        let place = batch.next_place();
         let first = batch.decided;
         batch.decided += entries.len();
         if entries.iter().all(|entry| entry.prepared().is_none()) {
@@ -231,7 +238,12 @@ impl Leader {
             return Ok(SubBatch::Unwritten(items));
         }
         let earlier = core::mem::take(&mut batch.unrecorded);
-        let decided = self.conclude_after(now_ms, &batch.command, earlier, entries)?;
+        let mut decided = self.conclude_after(now_ms, &batch.command, earlier, entries)?;
+        if let Some((record, place)) = decided.change.idempotency.as_mut().zip(place)
+            && self.catalog().gate().allows(BatchPlace::PROTOCOL_MIN)
+        {
+            record.set_place(place);
+        }
         if batch.has_slice() {
             batch.learn(first, &decided);
         }

@@ -89,7 +89,7 @@ impl Leader {
             RecordedResponse { body, ..RecordedResponse::default() }
         };
         decided.change.idempotency =
-            Some(IdempotencyRecord { request: identity.request, response, life_s });
+            Some(IdempotencyRecord { request: identity.request, response, life_s, place: None });
     }
 }
 

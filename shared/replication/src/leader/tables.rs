@@ -81,7 +81,8 @@ impl Leader {
             let table = self.catalog().by_name(name.as_str()).filter(|_| !is_drop).map(Arc::clone);
             let body = table.map_or(RecordedBody::Empty, RecordedBody::Table);
             let response = RecordedResponse { existed, body, ..RecordedResponse::default() };
-            change.idempotency = Some(IdempotencyRecord { request, response, life_s: None });
+            change.idempotency =
+                Some(IdempotencyRecord { request, response, life_s: None, place: None });
         }
         Ok(Some(change))
     }

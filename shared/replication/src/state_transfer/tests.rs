@@ -62,7 +62,12 @@ fn items(keys: &[&str]) -> PartContent {
 fn record(name: u8, at_ms: u64) -> LedgerRecord {
     let request =
         IdempotentRequest { key: IdempotencyKeyHash([name; 16]), hash: RequestHash([0; 16]) };
-    let record = IdempotencyRecord { request, response: RecordedResponse::default(), life_s: None };
+    let record = IdempotencyRecord {
+        request,
+        response: RecordedResponse::default(),
+        life_s: None,
+        place: None,
+    };
     LedgerRecord {
         record,
         dot: Dot::new(replica("a"), 1),

@@ -190,7 +190,9 @@ impl Retries<'_> {
 impl Effect<'_> {
     fn is_reported_by(&self, anomaly: &Anomaly) -> bool {
         let Some(double) = anomaly.double() else { return false };
-        self.counted.iter().any(|it| it.item == anomaly.item && it.key == Some(double.key))
+        let is_counted =
+            |dot| self.counted.iter().any(|it| it.item == anomaly.item && it.dot == dot);
+        double.attempts().iter().all(|attempt| is_counted(attempt.dot))
     }
 
     /// Returns the amounts that report `extra` attempts beyond the first, or `None` if there is nothing to report.

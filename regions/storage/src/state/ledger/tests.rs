@@ -40,7 +40,7 @@ fn request(nth: u64) -> IdempotentRequest {
 fn record(nth: u64, body: RecordedBody) -> LedgerRecord {
     let response = RecordedResponse { body, ..RecordedResponse::default() };
     LedgerRecord {
-        record: IdempotencyRecord { request: request(nth), response, life_s: None },
+        record: IdempotencyRecord { request: request(nth), response, life_s: None, place: None },
         dot: Dot::new(replica("peer"), nth + 1),
         stamp: HybridTimestamp::new(1_000 + nth / 2, 0),
         tentative: None,

@@ -324,11 +324,9 @@ fn idempotency() -> impl Strategy<Value = IdempotencyRecord> {
     let response = (any::<bool>(), vector(), body).prop_map(|(existed, context, body)| {
         RecordedResponse { existed, context, expires_at_ms: None, body }
     });
-    (idempotent_request(), response).prop_map(|(request, response)| IdempotencyRecord {
-        request,
-        response,
-        life_s: None,
-    })
+    let record =
+        |(request, response)| IdempotencyRecord { request, response, life_s: None, place: None };
+    (idempotent_request(), response).prop_map(record)
 }
 
 pub(crate) fn change() -> impl Strategy<Value = Change> {

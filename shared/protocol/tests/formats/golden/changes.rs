@@ -104,6 +104,7 @@ pub(crate) fn put_with_everything() -> Change {
         horizon: Arc::new([(eu(), 69_000)].into_iter().collect()),
         idempotency: Some(IdempotencyRecord {
             life_s: None,
+            place: None,
             request: idempotent_request(),
             response: RecordedResponse {
                 expires_at_ms: None,
@@ -200,7 +201,10 @@ pub(crate) fn idempotent_restore() -> Change {
         body: RecordedBody::Settled(Box::new(RecordedConflict { item, record })),
         ..RecordedResponse::default()
     };
-    Change { idempotency: Some(IdempotencyRecord { request, response, life_s: None }), ..restore() }
+    Change {
+        idempotency: Some(IdempotencyRecord { request, response, life_s: None, place: None }),
+        ..restore()
+    }
 }
 
 fn idempotent_increment() -> Change {
@@ -215,6 +219,7 @@ pub(crate) fn idempotent_put(body: RecordedBody) -> Change {
             request: idempotent_request(),
             response,
             life_s: None,
+            place: None,
         }),
         ..put(20, "1")
     }
@@ -272,6 +277,7 @@ fn idempotent_alter() -> Change {
             request: idempotent_request(),
             response,
             life_s: None,
+            place: None,
         }),
         ..alter()
     }

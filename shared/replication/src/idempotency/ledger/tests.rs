@@ -19,7 +19,8 @@ fn request(key: u8, hash: u8) -> IdempotentRequest {
 
 fn stored(key: u8, hash: u8) -> LedgerRecord {
     let response = RecordedResponse::default();
-    let record = IdempotencyRecord { request: request(key, hash), response, life_s: None };
+    let record =
+        IdempotencyRecord { request: request(key, hash), response, life_s: None, place: None };
     LedgerRecord { record, dot: dot("a", 1), stamp: HybridTimestamp::ZERO, tentative: None }
 }
 
