@@ -69,7 +69,8 @@ impl Request {
 
 /// Starts `count` regions, and lets them agree on their voters and their protocol.
 fn start(count: usize) -> Cluster {
-    let cluster = Cluster::start(count, 1);
+    let mut cluster = Cluster::start(count, 1);
+    cluster.answer_forwarded_calls(PEER);
     cluster.wait(NOTICE_MS);
     cluster
 }

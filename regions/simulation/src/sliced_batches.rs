@@ -9,9 +9,7 @@ use futures_util::FutureExt as _;
 use tokio::time::sleep;
 use tombolo_causality::{RegionId, Session, VersionVector};
 use tombolo_datatypes::{JsonText, Operation};
-use tombolo_region::{
-    Client, ClientContext, ConfirmationScope, ForwardAnswer, ForwardHandler, ForwardRequest, Region,
-};
+use tombolo_region::{Client, ClientContext, ConfirmationScope, Region};
 use tombolo_replication::idempotency::{
     IdempotencyKeyHash, IdempotentRequest, RequestHash, RequestIdentity,
 };
@@ -25,16 +23,6 @@ use crate::write_pipeline::make_first_region_the_home;
 
 /// The keys of a long batch. Its first slice has the first key, and lacks the last.
 const KEYS: [&str; 3] = ["a", "b", "c"];
-
-/// Answers the calls that peers forward to a region.
-#[derive(Debug)]
-struct ForwardedCalls(Region);
-
-impl ForwardHandler for ForwardedCalls {
-    fn answer(self: Arc<Self>, _: RegionId, request: ForwardRequest) -> ForwardAnswer {
-        Box::pin(async move { Client::answer(&self.0, &request.body, None).await.reply })
-    }
-}
 
 fn identity() -> RequestIdentity {
     IdempotentRequest { key: IdempotencyKeyHash([1; _]), hash: RequestHash([1; _]) }.into()
@@ -101,16 +89,15 @@ fn stored_versions(region: &Region) -> Vec<VersionVector> {
     states.map(|state| state.context().clone()).collect()
 }
 
-/// Starts three regions. The first is the home, and the last is cut off. The second serves while its handler lives.
-fn with_home_and_absent_member() -> (Cluster, Arc<dyn ForwardHandler>) {
-    let cluster = Cluster::start(3, 1);
+/// Starts three regions. The first is the home, and the last is cut off.
+fn with_home_and_absent_member() -> Cluster {
+    let mut cluster = Cluster::start(3, 1);
     make_first_region_the_home(&cluster, Acks::Async);
     cluster.wait(2_000);
     cluster.set_cuts(|from, to| from == 2 && to != 2);
     cluster.wait(10_000);
-    let handler: Arc<dyn ForwardHandler> = Arc::new(ForwardedCalls(cluster.regions[1].clone()));
-    cluster.regions[1].peers().set_forward_handler(&handler);
-    (cluster, handler)
+    cluster.answer_forwarded_calls(1);
+    cluster
 }
 
 async fn move_home(region: &Region, to: RegionId) {
@@ -165,7 +152,7 @@ fn a_repetition_that_is_cut_short_does_not_know_the_outcome_of_the_rest() {
 #[test]
 fn a_batch_follows_its_home_while_a_member_is_absent() {
     for identity in [None, Some(identity())] {
-        let (cluster, _handler) = with_home_and_absent_member();
+        let cluster = with_home_and_absent_member();
         let next_home = cluster.regions[1].name();
         let written = in_first_region(&cluster, async move |region| {
             versions(interrupted_batch(region, identity, move_home(region, next_home)).await)
@@ -178,7 +165,7 @@ fn a_batch_follows_its_home_while_a_member_is_absent() {
 
 #[test]
 fn a_repetition_follows_its_home_and_writes_nothing() {
-    let (cluster, _handler) = with_home_and_absent_member();
+    let cluster = with_home_and_absent_member();
     let next_home = cluster.regions[1].clone();
     in_first_region(&cluster, async move |region| {
         let first = versions(long_batch(region, Some(identity())).await);

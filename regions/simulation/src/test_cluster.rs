@@ -13,8 +13,8 @@ use tombolo_causality::{RegionId, Session};
 use tombolo_datatypes::{DataType, JsonText, Operation};
 use tombolo_region::host::enter;
 use tombolo_region::{
-    Client, ClientContext, ConfirmationScope, Guarantees, LinkState, LinkStatus, Region,
-    RequestError,
+    Client, ClientContext, ConfirmationScope, ForwardAnswer, ForwardHandler, ForwardRequest,
+    Guarantees, LinkState, LinkStatus, Region, RequestError,
 };
 use tombolo_replication::leader::{TableCommand, TableOperation};
 use tombolo_replication::read_router::Hop;
@@ -37,12 +37,24 @@ pub(crate) const TABLE: &str = "items";
 
 pub(crate) struct Cluster {
     pub(crate) regions: Vec<Region>,
+    /// The regions hold their handlers weakly.
+    handlers: Vec<Arc<dyn ForwardHandler>>,
     pub(crate) disks: Vec<SimulatedDisk>,
     pub(crate) wire: Rc<Wire>,
     machines: Vec<Rc<Machine>>,
     random: Random,
     tasks: Rc<LocalSet>,
     runtime: Runtime,
+}
+
+/// Answers the calls that peers forward to a region.
+#[derive(Debug)]
+struct ForwardedCalls(Region);
+
+impl ForwardHandler for ForwardedCalls {
+    fn answer(self: Arc<Self>, _: RegionId, request: ForwardRequest) -> ForwardAnswer {
+        Box::pin(async move { Client::answer(&self.0, &request.body, None).await.reply })
+    }
 }
 
 /// Returns a network with measured delays. Regions share places once all are taken.
@@ -116,7 +128,23 @@ impl Cluster {
         let machines = machines.collect();
         let disks = (0..count).map(|_| SimulatedDisk::new(random.next_u64())).collect();
         drop(entered);
-        Self { regions: Vec::new(), disks, wire, machines, random, tasks, runtime }
+        Self {
+            regions: Vec::new(),
+            handlers: Vec::new(),
+            disks,
+            wire,
+            machines,
+            random,
+            tasks,
+            runtime,
+        }
+    }
+
+    /// Lets a region answer the calls that its peers forward, as the API does.
+    pub(crate) fn answer_forwarded_calls(&mut self, at: RegionIndex) {
+        let handler: Arc<dyn ForwardHandler> = Arc::new(ForwardedCalls(self.regions[at].clone()));
+        self.regions[at].peers().set_forward_handler(&handler);
+        self.handlers.push(handler);
     }
 
     /// Starts a task in a region, and does not wait for it.

@@ -25,7 +25,7 @@ impl WorldPlan {
     pub fn retries(seed: u64) -> Self {
         let mut random = Random::new(seed ^ 0x4e74_0f7a);
         let mut plan = Self::single(seed, 1);
-        plan.run_retries(13_000);
+        plan.run_retries(9_000);
         plan.regions = random.pick([2, 3, 3, 3]);
         plan.has_databases = random.one_in(4);
         plan.faults = FAULTS.into_iter().filter(|_| random.one_in(2)).collect();

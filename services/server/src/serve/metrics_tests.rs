@@ -35,7 +35,8 @@ fn no_metric_is_declared_twice() {
 #[test]
 fn names_end_in_their_unit() {
     const UNITS: [&str; 5] = ["_seconds", "_bytes", "_changes", "_ratio", "_level"];
-    const COUNTS: [&str; 22] = [
+    const COUNTS: [&str; 23] = [
+        "_anomalies",
         "_copies",
         "_entries",
         "_nodes",
