@@ -10,7 +10,7 @@
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
-use crate::{DataType, Delta, Effect, ItemState, Outcome};
+use crate::{Delta, Effect, ItemState, Outcome};
 
 /// The effect of a change on the deadlines of its item.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -126,11 +126,6 @@ impl ItemState {
         latest
     }
 
-    /// Returns true for a flag with a deadline. If a concurrent deletion arrives, its losing writes decide its expiry.
-    pub fn losers_may_set_deadline(&self) -> bool {
-        self.data_type() == DataType::Flag && self.may_expire()
-    }
-
     /// Returns a register's losing writes that the `pruned` state lacks. No reader sees their deadlines, but they would
     /// keep the expired winner from being collected.
     pub fn unseen_deadlines(&self, pruned: &Self) -> VersionVector {
@@ -244,7 +239,7 @@ impl Delta {
     /// Makes a delta that writes no value leave all deadlines alone, except the [`unseen`](ItemState::unseen_deadlines)
     /// ones. A Redis key needs no mark, because its deadlines lie in its writes.
     pub fn keep_deadlines(&mut self, unseen: VersionVector) {
-        if self.body.data_type() != DataType::Redis {
+        if !self.has_own_deadlines() {
             self.deadline = Some(Box::new(Deadline { at_ms: None, seen: unseen }));
         }
     }

@@ -7,7 +7,8 @@ use tombolo_causality::ReplicaId;
 
 use crate::{
     Basis, CellDeltas, CellMap, Content, Crdt, DataType, Delta, DeltaHeader, Effect, ItemLimits,
-    Live, Operation, OperationError, Patch, PatchError, Path, Presence, VisibleValue, WriteId,
+    ItemState, Live, Operation, OperationError, Patch, PatchError, Path, Presence, VisibleValue,
+    WriteId,
 };
 
 /// A flag's live writes.
@@ -20,6 +21,13 @@ pub struct FlagState {
 /// A flag's new value, or `None` if the change only removes the writes in its `ctx`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FlagDelta(pub Option<bool>);
+
+impl ItemState {
+    /// Returns true for a flag with a deadline. If a concurrent deletion arrives, its losing writes decide its expiry.
+    pub fn losers_may_set_deadline(&self) -> bool {
+        self.data_type() == DataType::Flag && self.may_expire()
+    }
+}
 
 impl Content for bool {
     const CAN_LOSE: bool = true;

@@ -13,6 +13,11 @@ impl ItemState {
 }
 
 impl Delta {
+    /// Returns true if its item keeps its deadlines in its cells.
+    pub(crate) fn has_own_deadlines(&self) -> bool {
+        matches!(self.body, DeltaBody::Redis(_))
+    }
+
     /// Sets the deadline of an item that keeps it in its cells. Returns false for other items.
     pub(crate) fn set_own_deadline(&mut self, at_ms: u64) -> bool {
         let DeltaBody::Redis(delta) = &mut self.body else { return false };
