@@ -178,7 +178,7 @@ fn retry_at_an_outsider(cluster: &mut LocalCluster) {
 fn start(impatient: &str) -> LocalCluster {
     LocalCluster::start_with(Distance::Relay(LinkShape::default()), &|settings| {
         // A region passes writes on only while it takes its peer for reachable.
-        settings.replication.silence_max = Duration::from_secs(60);
+        settings.replication.silence_max = Duration::from_mins(1);
         if settings.region.name.as_str() == impatient {
             settings.replication.definition_timeout = Duration::from_secs(2);
         }
