@@ -7,6 +7,7 @@ use tombolo_resolvers::{Engine, Input, SourceError};
 
 const STEPS: &str = "the function needs more than 5000000 steps";
 const MEMORY: &str = "the function needs more than 32 MiB of memory";
+const MEMORY_OR_NULL: &str = "the function needs more than 32 MiB of memory, or has thrown null";
 const STACK: &str = "the function needs more than 1 MiB of stack";
 
 /// Runs `source` on one write for each value, and returns the result or the error as text. `None` is a deletion.
@@ -142,10 +143,14 @@ fn a_function_cannot_go_on_without_memory_or_stack() {
         &[
             ("return 'a'.repeat(1e8)", MEMORY),
             ("try { 'a'.repeat(1e8) } catch { return 1 }", MEMORY),
-            ("for (let list; ; ) list = { list }", MEMORY),
-            ("let list; try { for (;;) list = { list } } catch { list = 0; return 1 }", MEMORY),
-            ("for (const list = []; ; ) list.push([list.length + 'a'])", MEMORY),
-            ("for (const map = new Map(); ; ) map.set({}, () => {})", MEMORY),
+            ("for (let list; ; ) list = { list }", MEMORY_OR_NULL),
+            (
+                "let list; try { for (;;) list = { list } } catch { list = 0; return 1 }",
+                MEMORY_OR_NULL,
+            ),
+            ("for (const list = []; ; ) list.push([list.length + 'a'])", MEMORY_OR_NULL),
+            ("for (const map = new Map(); ; ) map.set({}, () => {})", MEMORY_OR_NULL),
+            ("throw null", MEMORY_OR_NULL),
             ("return Array.prototype.join.call({ length: 4e9 }, '')", MEMORY),
             ("return resolve(w) + 1", STACK),
             (

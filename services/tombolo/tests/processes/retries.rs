@@ -199,9 +199,8 @@ fn a_batch_that_was_passed_on_before_its_table_was_known_counts_once() {
     let homed = json!({"type": "counter", "strategy": home_at("a", "async")});
     eventually("a defines", || a.call("PUT", "/v1/tables/homed", Some(&homed)).status < 300);
     eventually("c forwards to a", || Request::increment("first", "homed").succeeds(c));
-    for from in ["a", "b"] {
-        cluster.wan().cut_one_way(from, "c").unwrap();
-    }
+    c.control_link("b", "pause");
+    cluster.wan().cut_one_way("a", "c").unwrap();
     let created = Request::patch("late", "stock", json!({"increment": 1}), json!(5));
     eventually("b has the counter", || {
         a.call("PUT", "/v1/tables/stock", Some(&json!({"type": "bounded_counter"})));
@@ -216,7 +215,7 @@ fn a_batch_that_was_passed_on_before_its_table_was_known_counts_once() {
         .with_query("wait_ms=0&timeout_ms=1000");
     request.send(c, ahead.header("tombolo-session"));
     eventually("a has the first attempt", || request.shows_once(a));
-    cluster.wan().heal_one_way("b", "c").unwrap();
+    c.control_link("b", "resume");
     eventually("c has the counter", || created.shows_once(c));
     assert!(!request.succeeds(c));
 

@@ -155,6 +155,15 @@ fn a_pruning_is_not_mistaken_for_a_deletion() {
 }
 
 #[test]
+fn a_flag_that_only_its_losing_write_keeps_from_expiring_stays() {
+    let table = TableShape { resolver: ResolverKind::DisableWins, ..shape(DataType::Flag) };
+    for mut site in contested(&table, [(put("false"), Ttl::After(5)), (put("true"), Ttl::Never)]) {
+        site.prune();
+        assert_eq!(site.shows(200), Some(("false".into(), None)));
+    }
+}
+
+#[test]
 fn a_register_keeps_the_deadline_of_its_winner_and_of_a_concurrent_write() {
     let writes = [(put("1"), Ttl::Never), (put("2"), Ttl::After(500))];
     let mut all = contested(&shape(DataType::Register), writes);
@@ -168,9 +177,9 @@ fn a_register_keeps_the_deadline_of_its_winner_and_of_a_concurrent_write() {
 
 #[test]
 fn only_a_hidden_kind_waits_for_all_members() {
-    let writes = [(put("true"), Ttl::After(500)), (put("false"), Ttl::After(500))];
-    let [flag, ..] = contested(&shape(DataType::Flag), writes);
-    assert!(!flag.plan(flag.leader.applied()).unwrap().needs_all_members());
+    let writes = [r#"{"a":1}"#, r#"{"a":2}"#].map(|value| (put(value), Ttl::After(500)));
+    let [document, ..] = contested(&shape(DataType::Document), writes);
+    assert!(!document.plan(document.leader.applied()).unwrap().needs_all_members());
 
     let mut hash = Draft::new(None, 0);
     hash.insert(Kind::Hash, b"field"[..].into(), b"secret"[..].into());
