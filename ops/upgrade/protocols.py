@@ -71,7 +71,9 @@ def check_data_is_refused(region: Region, old_release: Release) -> None:
     region.start(old_release)
     if region.has_started():
         raise Failure(f"{old_release} started on the upgraded data of {region.name}")
-    # A release that cannot decode the catalog never sees the recorded protocol.
-    causes = ("unsupported version", "the catalog records protocol")
+    causes = ["unsupported version"]
+    if not old_release.is_0_3():
+        # It can still decode the catalog until that has its first start record.
+        causes.append("the catalog records protocol")
     if not any(cause in region.log.read_text() for cause in causes):
         raise Failure(f"{old_release} did not refuse the data of {region.name}, but ended with {region.last_log_lines()}")
