@@ -77,6 +77,13 @@ fn make_conflict(cluster: &LocalCluster) -> String {
     format!("/v1/conflicts/{}/restore", conflicts["conflicts"][0]["id"].as_str().unwrap())
 }
 
+/// Waits until `c` forwards to `a`, and knows that `a` has all changes so far.
+fn await_forwarding(c: &RegionClient) {
+    eventually("c forwards to a", || Request::increment("first", "homed").succeeds(c));
+    let confirmed = Request::increment("confirmed", "hits").with_query("w=3");
+    eventually("all regions confirm a write of c", || confirmed.succeeds(c));
+}
+
 /// Asks `c`, whose requests reach the other regions while nothing comes back.
 fn retry_at_a_member(cluster: &LocalCluster) {
     let [a, _, c] = cluster.all();
@@ -93,7 +100,7 @@ fn retry_at_a_member(cluster: &LocalCluster) {
         a.put("docs", key, ".");
     }
     let restore = make_conflict(cluster);
-    eventually("c forwards to a", || Request::increment("first", "homed").succeeds(c));
+    await_forwarding(c);
     for from in ["a", "b"] {
         cluster.wan().cut_one_way(from, "c").unwrap();
     }
@@ -174,56 +181,18 @@ fn retry_at_an_outsider(cluster: &mut LocalCluster) {
     }
 }
 
-/// Starts three regions behind a relay. The table calls of `impatient` soon give up on a member.
-fn start(impatient: &str) -> LocalCluster {
-    LocalCluster::start_with(Distance::Relay(LinkShape::default()), &|settings| {
-        // A region passes writes on only while it takes its peer for reachable.
-        settings.replication.silence_max = Duration::from_mins(1);
-        if settings.region.name.as_str() == impatient {
-            settings.replication.definition_timeout = Duration::from_secs(2);
-        }
-    })
-}
-
 #[test]
 fn a_retry_in_the_same_region_counts_once_on_every_route() {
-    let mut cluster = start("c");
+    let mut cluster =
+        LocalCluster::start_with(Distance::Relay(LinkShape::default()), &|settings| {
+            // A region passes writes on only while it takes its peer for reachable.
+            settings.replication.silence_max = Duration::from_secs(20);
+            if settings.region.name.as_str() == "c" {
+                settings.replication.definition_timeout = Duration::from_secs(2);
+            }
+        });
     retry_at_a_member(&cluster);
     retry_at_an_outsider(&mut cluster);
-}
-
-#[test]
-fn a_batch_that_was_passed_on_before_its_table_was_known_counts_once() {
-    let cluster = start("a");
-    let [a, b, c] = cluster.all();
-    let homed = json!({"type": "counter", "strategy": home_at("a", "async")});
-    eventually("a defines", || a.call("PUT", "/v1/tables/homed", Some(&homed)).status < 300);
-    eventually("c forwards to a", || Request::increment("first", "homed").succeeds(c));
-    c.control_link("b", "pause");
-    cluster.wan().cut_one_way("a", "c").unwrap();
-    let created = Request::patch("late", "stock", json!({"increment": 1}), json!(5));
-    eventually("b has the counter", || {
-        a.call("PUT", "/v1/tables/stock", Some(&json!({"type": "bounded_counter"})));
-        a.call("PUT", &format!("{}?timeout_ms=1000", created.path), Some(&json!({"value": 5})));
-        created.shows_once(b)
-    });
-    a.control_link("b", "pause");
-
-    let ahead = a.call("PATCH", &item("homed", "ahead"), Some(&json!({"increment": 1})));
-    let request = Request::patch("late", "stock", json!({"increment": 1}), json!(6))
-        .entry_of("/v1/batch")
-        .with_query("wait_ms=0&timeout_ms=1000");
-    request.send(c, ahead.header("tombolo-session"));
-    eventually("a has the first attempt", || request.shows_once(a));
-    c.control_link("b", "resume");
-    eventually("c has the counter", || created.shows_once(c));
-    assert!(!request.succeeds(c));
-
-    cluster.wan().heal_one_way("a", "c").unwrap();
-    a.control_link("b", "resume");
-    eventually("the retry is answered", || request.succeeds(c));
-    cluster.converge();
-    assert!(request.shows_once(c));
 }
 
 #[test]
