@@ -1,7 +1,9 @@
 //! The oracle knows which attempts of a request took effect, and which of them a state transfer may have carried.
 
+use core::ops::Range;
+
 use tombolo_causality::{Dot, VersionVector};
-use tombolo_replication::ItemKey;
+use tombolo_replication::{IdempotencyRecord, ItemKey};
 
 use super::Oracle;
 use super::authors::requested_by;
@@ -16,6 +18,8 @@ pub(crate) struct CountedWrite {
     pub(crate) dot: Dot,
     /// The epoch of the table's home, if it has one.
     pub(crate) epoch: u32,
+    /// The entries of the request that its change answers.
+    pub(crate) entries: Option<Range<usize>>,
     /// The regions that may have got its effect by a state transfer.
     pub(crate) transferred_to: Vec<RegionIndex>,
 }
@@ -46,6 +50,7 @@ impl Oracle {
                 item: ItemKey { table: delta.table, key: delta.key.clone() },
                 dot,
                 epoch: change.stamp.epoch().reign,
+                entries: change.idempotency.as_ref().map(IdempotencyRecord::entries),
                 transferred_to: (0..self.names.len()).filter(is_transferred).collect(),
             }));
         }

@@ -1,7 +1,7 @@
 //! After healing, each region's totals, less the doubles that it reports, must count every key once.
 //!
 //! The oracle tells which attempts took effect. A region may miss a double only if a state transfer may have brought
-//! it one of the attempts.
+//! it one of the attempts. If the attempts have divided a batch differently, one region's report is enough.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +27,7 @@ struct Effect<'a> {
 /// The attempts beyond the first that have changed an item, as one region knows them.
 struct Excess {
     reported: i128,
-    /// The attempts that a state transfer has hidden from the region.
+    /// The attempts that the region may miss.
     excepted: i128,
 }
 
@@ -47,6 +47,7 @@ impl Retries<'_> {
             let effects = effects_on(requests, (table, key), &id, &survey.counted);
             for effect in &effects {
                 self.check_count(effect)?;
+                effect.check_some_report(anomalies.values().flatten())?;
             }
             for (region, anomalies) in &mut anomalies {
                 let item = self.read(*region, table, key).await?;
@@ -150,7 +151,7 @@ impl Retries<'_> {
         // After a state transfer, a region may know a double but not its amounts.
         let amounts = amounts.filter(|amounts| !amounts.is_empty());
         let is_excused = effect.counted.iter().any(|it| it.transferred_to.contains(&region));
-        let fewest = if is_excused { 0 } else { extra };
+        let fewest = if is_excused || effect.is_divided() { 0 } else { extra };
         let Some(reported) = (fewest..=extra).find(|times| effect.report(*times) == amounts) else {
             return Err(Invariant::Totals.violated(format!(
                 "{} reports {amounts:?} in place of {:?} for {}",
@@ -159,12 +160,11 @@ impl Retries<'_> {
                 effect.describe(),
             )));
         };
-        let is_whole = reported == extra;
-        workload.record_path(if is_whole {
-            PathKind::DoubleReported
-        } else {
-            PathKind::DoubleExcepted
-        });
+        if reported == extra {
+            workload.record_path(PathKind::DoubleReported);
+        } else if is_excused {
+            workload.record_path(PathKind::DoubleExcepted);
+        }
         Ok(Excess { reported, excepted: extra - reported })
     }
 
@@ -188,6 +188,25 @@ impl Retries<'_> {
 }
 
 impl Effect<'_> {
+    /// Returns true if its attempts have divided their batch into changes at different entries.
+    fn is_divided(&self) -> bool {
+        self.counted.windows(2).any(|pair| pair[0].entries != pair[1].entries)
+    }
+
+    /// Checks that the `anomalies` of all regions have the double of a divided batch, unless a transfer may hide it.
+    fn check_some_report<'a>(
+        &self,
+        mut anomalies: impl Iterator<Item = &'a Anomaly>,
+    ) -> Result<(), Violation> {
+        let is_due =
+            self.is_divided() && self.counted.iter().all(|it| it.transferred_to.is_empty());
+        if is_due && !anomalies.any(|anomaly| self.is_reported_by(anomaly)) {
+            let detail = format!("no region reports the double of {}", self.describe());
+            return Err(Invariant::Totals.violated(detail));
+        }
+        Ok(())
+    }
+
     fn is_reported_by(&self, anomaly: &Anomaly) -> bool {
         let Some(double) = anomaly.double() else { return false };
         let is_counted =
