@@ -95,6 +95,7 @@ fn the_refused_writes_of_an_old_snapshot_are_listed_and_recovered() {
     eventually("b learns of the refusal", || {
         cluster.at("b").describe()["impairment"] == "writes_refused"
     });
+    eventually("b stores the refusal", || cluster.at("b").data_dir.join("refused_writes").exists());
     cluster.at_mut("b").kill();
 
     let (lines, notes) = export(cluster.at("b"), cluster.at("a"));
