@@ -166,8 +166,9 @@ class RegionCutOff(unittest.TestCase):
     def test_an_agreed_change_passes_its_warning_on(self):
         pending = {"status": 503, "code": "definition_pending", "outcome": "applied_locally", "warning": "few copies"}
         db = self.client(self.enterContext(Proxy(self.cluster.urls[1], [pending])).url)
-        with self.assertLogs("tombolo"):
+        with mock.patch("logging.Logger.warning") as warn:
             self.assertEqual(db.alter_table("hits", {"ttl_ms": 60_000})["warning"], "few copies")
+        warn.assert_called_with("few copies")
 
     def test_new_quorums_and_an_undecided_definition_stay_in_doubt(self):
         pending = {"status": 503, "code": "definition_pending", "outcome": "applied_locally", "regions": ["us-east"]}
