@@ -11,7 +11,7 @@ use tombolo_keyspace::{Abort, Script};
 use tombolo_region::host::permits::ReadPermits;
 use tombolo_region::memory::{HeldItemsLimits, NoMemory};
 use tombolo_region::{
-    CheckedView, ClientContext, Commands, Executed, RequestError, RestrictedRegion, SubmitError,
+    CheckedView, ClientContext, Executed, RequestError, RestrictedRegion, SubmitError,
 };
 use tombolo_replication::access::Principal;
 use tombolo_resp::Reply;
@@ -27,6 +27,7 @@ use crate::events::CommandListener;
 use crate::memory::{Interruption, UnitMemory};
 use crate::pipeline::Pipeline;
 use crate::procedure::RedisProcedure;
+use crate::script_cache::ScriptCache;
 use crate::store::RowSource;
 
 /// The times that a pipeline waits for more memory before it is refused.
@@ -45,6 +46,8 @@ pub struct Executor {
     /// True once protocol 5 is recorded. It spares each command a look at the catalog.
     pub(crate) is_upgraded: AtomicBool,
     pub(crate) listener: OnceLock<Arc<dyn CommandListener>>,
+    /// The scripts that other regions forward by their digests.
+    pub(crate) forwarded_scripts: ScriptCache,
     pub(crate) cursors: Cursors,
     pub(crate) cursor_names: CursorNames,
     pub(crate) turns: BackgroundTurns,
@@ -72,6 +75,7 @@ impl Executor {
         let cursors = Cursors::default();
         let cursor_names = CursorNames::default();
         let held_items_limits = region.settings().held_items_limits();
+        let forwarded_scripts = ScriptCache::new(region.memory());
         Arc::new(Self {
             region,
             run_script,
@@ -79,6 +83,7 @@ impl Executor {
             observer,
             is_upgraded: AtomicBool::new(false),
             listener: OnceLock::new(),
+            forwarded_scripts,
             cursors,
             cursor_names,
             turns,
@@ -201,8 +206,8 @@ impl PipelineJob {
         context: &mut ClientContext,
         procedure: &dyn Fn() -> RedisProcedure,
     ) -> Result<Attempt, RequestError> {
-        let commands = Commands { table: self.pipeline.table, encode: &|| self.encode() };
-        match self.executor.region.client(context).run(commands, procedure).await {
+        let mut client = self.executor.region.client(context);
+        match self.route(async |commands| client.run(commands, procedure).await).await {
             Ok(Executed::Here(attempt)) => Ok(attempt),
             Ok(Executed::Elsewhere(answer)) => Ok(Attempt::Done(self.read_answer(&answer))),
             // Only a lone unit needs all its keys at once, so the following units can still run.
@@ -214,16 +219,17 @@ impl PipelineJob {
     }
 
     async fn read(&self, context: &mut ClientContext) -> Result<UnitEffects, Interruption> {
-        let commands = Commands { table: self.pipeline.table, encode: &|| self.encode() };
         let mut client = self.executor.region.client(context);
-        let executed = if self.pipeline.needs_home {
-            Box::pin(client.view_at_home(commands)).await?
-        } else if self.pipeline.has_cursor() {
-            Box::pin(client.view_here(commands)).await?
-        } else {
-            client.view_for(commands).await?
-        };
-        let view = match executed {
+        let executed = self.route(async |commands| {
+            if self.pipeline.needs_home {
+                Box::pin(client.view_at_home(commands)).await
+            } else if self.pipeline.has_cursor() {
+                Box::pin(client.view_here(commands)).await
+            } else {
+                client.view_for(commands).await
+            }
+        });
+        let view = match executed.await? {
             Executed::Here(view) => view,
             Executed::Elsewhere(answer) => {
                 // If the memory for the replies cannot be reserved, drop the answer: a read can safely run again.

@@ -11,20 +11,19 @@ use tombolo_keyspace::Command;
 use tombolo_protocol::{ItemRequest, ItemResponse, RedisMessage};
 use tombolo_region::{Client, ClientContext, ForwardReply, ForwardRequest, RequestError};
 use tombolo_replication::Gate;
-use tombolo_resp::{Bytes, Parser, Protocol, Reply, RespLimits, encode_request, parse_integer};
+use tombolo_resp::{Bytes, Parser, Protocol, Reply, RespLimits, encode_request};
 
 use crate::attempt::UnitEffects;
 use crate::channel::{ChannelKind, ChannelMessage};
 use crate::executor::{Executor, PipelineJob};
+use crate::forwarded_scripts::{InvocationDecoder, InvocationEncoder, LACKS_SCRIPT, Sources};
 use crate::pipeline::{DATABASES, Pipeline, table_of};
-use crate::unit::{Invocation, RepeatedScripts, Unit};
+use crate::unit::Unit;
 
 /// The first byte of a pipeline that only the home may answer, since protocol 5.
 const FOR_HOME: u8 = b'H';
 /// The first byte of any other pipeline, since protocol 5.
 const FOR_ANY: u8 = b'A';
-/// The word before an `EVAL` that has the number of an earlier source in place of its own, since protocol 5.
-const SAME_SCRIPT: &str = "SAME";
 
 /// The commands that a home reads since protocol 5.
 const NEWER_COMMANDS: &str = "bitcount bitfield bitfield_ro bitop bitpos copy getbit lcs memory \
@@ -43,8 +42,8 @@ enum Publisher {
 
 impl PipelineJob {
     /// Returns the pipeline in the newest form that all regions read.
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        encode_pipeline(&self.pipeline, self.executor.region.view().catalog().gate())
+    pub(crate) fn encode(&self, sources: Sources) -> Vec<u8> {
+        encode_pipeline(&self.pipeline, self.executor.region.view().catalog().gate(), sources)
     }
 
     /// Reads the answer of another region.
@@ -90,10 +89,16 @@ impl Executor {
         publish: impl AsyncFnOnce(&VersionVector, Vec<ChannelMessage>),
     ) -> ForwardReply {
         let execute = async move |context: &mut ClientContext, request| {
+            let mut invocations = InvocationDecoder::new(&self.forwarded_scripts);
             let decoded = match request {
-                ItemRequest::Commands { table, body, .. } => decode_pipeline(&table, &body),
+                ItemRequest::Commands { table, body, .. } => {
+                    decode_pipeline(&table, &body, &mut invocations)
+                }
                 _ => None,
             };
+            if invocations.lacks_script {
+                return Ok(ItemResponse::Replies(LACKS_SCRIPT.to_vec()));
+            }
             let Some((pipeline, publisher)) = decoded else {
                 return Err(RequestError::Unsupported("the home region cannot read the command"));
             };
@@ -109,30 +114,22 @@ impl Executor {
     }
 }
 
-fn encode_pipeline(pipeline: &Pipeline, gate: Gate) -> Vec<u8> {
+fn encode_pipeline(pipeline: &Pipeline, gate: Gate, sources: Sources) -> Vec<u8> {
     let mut body = Vec::new();
     if gate.allows(RedisMessage::PROTOCOL_MIN) {
         body.push(if pipeline.needs_home { FOR_HOME } else { FOR_ANY });
     }
     body.push(if pipeline.protocol == Protocol::Resp2 { b'2' } else { b'3' });
     let named = |name: &str, arguments: &[Bytes]| [&[name.as_bytes().into()], arguments].concat();
-    let mut scripts = RepeatedScripts::default();
-    let mut encode = |invocation: &Invocation, body: &mut Vec<u8>| {
-        let Some(number) = scripts.number_of(invocation, gate) else {
-            return encode_request(&invocation.request, body);
-        };
-        let mut request = invocation.request.clone();
-        request[1] = number.to_string().as_bytes().into();
-        encode_request(&named(SAME_SCRIPT, &request), body);
-    };
+    let mut encoder = InvocationEncoder::new(gate, sources);
     for unit in pipeline.units() {
         match unit {
-            Unit::One(invocation) => encode(invocation, &mut body),
+            Unit::One(invocation) => encoder.encode(invocation, &mut body),
             Unit::Watch(keys) => encode_request(&named("WATCH", keys), &mut body),
             Unit::Multi { watched, invocations } => {
                 encode_request(&named("MULTI", watched), &mut body);
                 for invocation in invocations {
-                    encode(invocation, &mut body);
+                    encoder.encode(invocation, &mut body);
                 }
                 encode_request(&named("EXEC", &[]), &mut body);
             }
@@ -141,17 +138,20 @@ fn encode_pipeline(pipeline: &Pipeline, gate: Gate) -> Vec<u8> {
     body
 }
 
-fn decode_pipeline(table: &str, body: &[u8]) -> Option<(Pipeline, Publisher)> {
+fn decode_pipeline(
+    table: &str,
+    body: &[u8],
+    decoder: &mut InvocationDecoder<'_>,
+) -> Option<(Pipeline, Publisher)> {
     let database = (0..DATABASES).find(|database| table_of(*database) == table)?;
     let (publisher, mut rest) = match body {
         [FOR_HOME | FOR_ANY, rest @ ..] => (Publisher::Sender, rest),
         _ => (Publisher::Receiver, body),
     };
     let protocol = if *rest.split_off_first()? == b'2' { Protocol::Resp2 } else { Protocol::Resp3 };
-    let mut scripts = Vec::new();
-    let mut units = vec![decode_unit(&mut rest, &mut scripts)?];
+    let mut units = vec![decode_unit(&mut rest, decoder)?];
     while !rest.is_empty() {
-        units.push(decode_unit(&mut rest, &mut scripts)?);
+        units.push(decode_unit(&mut rest, decoder)?);
     }
     let mut pipeline = Pipeline::new(database, protocol, units);
     pipeline.needs_home = body.first() == Some(&FOR_HOME);
@@ -159,7 +159,7 @@ fn decode_pipeline(table: &str, body: &[u8]) -> Option<(Pipeline, Publisher)> {
     Some((pipeline, publisher))
 }
 
-fn decode_unit(body: &mut &[u8], scripts: &mut Vec<Bytes>) -> Option<Unit> {
+fn decode_unit(body: &mut &[u8], decoder: &mut InvocationDecoder<'_>) -> Option<Unit> {
     let request = decode_request(body)?;
     let (name, arguments) = request.split_first()?;
     match &**name {
@@ -171,24 +171,11 @@ fn decode_unit(body: &mut &[u8], scripts: &mut Vec<Bytes>) -> Option<Unit> {
                 if **queued.first()? == *b"EXEC" {
                     return Some(Unit::Multi { watched: arguments.to_vec(), invocations });
                 }
-                invocations.push(decode_invocation(queued, scripts)?);
+                invocations.push(decoder.decode(queued)?);
             }
         }
-        _ => decode_invocation(request, scripts).map(Unit::One),
+        _ => decoder.decode(request).map(Unit::One),
     }
-}
-
-/// `scripts` has the sources that the pipeline has spelled out so far.
-fn decode_invocation(mut request: Vec<Bytes>, scripts: &mut Vec<Bytes>) -> Option<Invocation> {
-    if **request.first()? != *SAME_SCRIPT.as_bytes() {
-        let invocation = Invocation::parse(request)?;
-        scripts.extend(invocation.script().cloned());
-        return Some(invocation);
-    }
-    let mut invocation = Invocation::parse(request.split_off(1))?;
-    let number = usize::try_from(parse_integer(invocation.script()?)?).ok()?;
-    invocation.request[1] = Arc::clone(scripts.get(number)?);
-    Some(invocation)
 }
 
 fn decode_request(body: &mut &[u8]) -> Option<Vec<Bytes>> {
@@ -239,9 +226,11 @@ fn decode_message(pair: &[Reply]) -> Option<ChannelMessage> {
 
 #[cfg(test)]
 mod tests {
+    use tombolo_region::memory::MemoryBudget;
     use tombolo_replication::Catalog;
 
     use super::*;
+    use crate::script_cache::ScriptCache;
 
     fn gate(protocol: u8) -> Gate {
         let mut catalog = Catalog::default();
@@ -249,22 +238,35 @@ mod tests {
         catalog.gate()
     }
 
+    fn encode(pipeline: &Pipeline, protocol: u8) -> Vec<u8> {
+        encode_pipeline(pipeline, gate(protocol), Sources::Omitted)
+    }
+
+    fn decode(table: &str, body: &[u8]) -> Option<(Pipeline, Publisher)> {
+        let cache = ScriptCache::new(&MemoryBudget::unlimited());
+        decode_pipeline(table, body, &mut InvocationDecoder::new(&cache))
+    }
+
+    fn lines(text: &str) -> Vec<u8> {
+        text.replace('|', "\r\n").into_bytes()
+    }
+
     #[test]
     fn a_forwarded_pipeline_keeps_its_bytes() {
         let body =
             "3*3|$5|MULTI|$1|k|$1|v|*2|$4|incr|$1|k|*1|$4|EXEC|*2|$3|GET|$0||*2|$5|WATCH|$1|k|"
                 .replace('|', "\r\n");
-        let (pipeline, publisher) = decode_pipeline("redis-15", body.as_bytes()).unwrap();
+        let (pipeline, publisher) = decode("redis-15", body.as_bytes()).unwrap();
         assert!(matches!(pipeline.units(), [Unit::Multi { .. }, Unit::One(_), Unit::Watch(_)]));
         assert_eq!(publisher, Publisher::Receiver);
-        assert_eq!(encode_pipeline(&pipeline, gate(4)), body.as_bytes());
+        assert_eq!(encode(&pipeline, 4), body.as_bytes());
         for (first, needs_home) in [('A', false), ('H', true)] {
             let newer = format!("{first}{body}");
-            let (pipeline, publisher) = decode_pipeline("redis-15", newer.as_bytes()).unwrap();
+            let (pipeline, publisher) = decode("redis-15", newer.as_bytes()).unwrap();
             assert_eq!(pipeline.needs_home, needs_home);
             assert_eq!(publisher, Publisher::Sender);
-            assert_eq!(encode_pipeline(&pipeline, gate(5)), newer.as_bytes());
-            assert_eq!(encode_pipeline(&pipeline, gate(4)), body.as_bytes());
+            assert_eq!(encode(&pipeline, 5), newer.as_bytes());
+            assert_eq!(encode(&pipeline, 4), body.as_bytes());
         }
         for (table, body) in [
             ("redis-16", &*body),
@@ -273,20 +275,52 @@ mod tests {
             ("redis-0", "H"),
             ("redis-0", "2GET\n"),
         ] {
-            assert!(decode_pipeline(table, body.as_bytes()).is_none(), "{table} {body}");
+            assert!(decode(table, body.as_bytes()).is_none(), "{table} {body}");
         }
     }
 
     #[test]
     fn a_repeated_script_travels_once() {
-        let lines = |text: &str| text.replace('|', "\r\n").into_bytes();
         let both = "*3|$4|eval|$1|a|$1|0|*3|$4|eval|$1|b|$1|0|";
         let body = |number| lines(&format!("A2{both}*4|$4|SAME|$7|eval_ro|$1|{number}|$1|0|"));
-        let (pipeline, _) = decode_pipeline("redis-0", &body(1)).unwrap();
-        assert_eq!(encode_pipeline(&pipeline, gate(5)), body(1));
+        let (pipeline, _) = decode("redis-0", &body(1)).unwrap();
+        assert_eq!(encode(&pipeline, 5), body(1));
         let spelled = lines(&format!("2{both}*3|$7|eval_ro|$1|b|$1|0|"));
-        assert_eq!(encode_pipeline(&pipeline, gate(4)), spelled);
-        assert!(decode_pipeline("redis-0", &body(2)).is_none());
+        assert_eq!(encode(&pipeline, 4), spelled);
+        assert!(decode("redis-0", &body(2)).is_none());
+    }
+
+    #[test]
+    fn a_digest_stands_for_a_source_that_the_receiver_has_kept() {
+        let source = format!("$257|{}|", "x".repeat(257));
+        let body = |script: &str| {
+            let same = "*4|$4|SAME|$7|eval_ro|$1|0|$1|0|";
+            lines(&format!("A2*1|$5|MULTI|{script}$1|0|{same}*1|$4|EXEC|"))
+        };
+        let omitted = body("*5|$4|SHA1|$2|d1|$4|eval|$0||");
+        let included = body(&format!("*5|$4|SHA1|$2|d1|$4|eval|{source}"));
+        let cache = ScriptCache::new(&MemoryBudget::unlimited());
+        let receive = |body: &[u8]| {
+            let mut decoder = InvocationDecoder::new(&cache);
+            let pipeline = decode_pipeline("redis-0", body, &mut decoder);
+            assert_eq!(decoder.lacks_script, pipeline.is_none());
+            pipeline.map(|(pipeline, _)| pipeline)
+        };
+        assert!(receive(&omitted).is_none());
+        assert_eq!(encode(&receive(&included).unwrap(), 6), omitted);
+        let pipeline = receive(&omitted).unwrap();
+        assert_eq!(encode_pipeline(&pipeline, gate(6), Sources::Included), included);
+        assert_eq!(encode(&pipeline, 5), body(&format!("*3|$4|eval|{source}")));
+    }
+
+    #[test]
+    fn a_short_script_and_a_new_one_travel_as_their_sources() {
+        let short = lines("A2*5|$4|SHA1|$2|d1|$4|eval|$1|a|$1|0|");
+        let (pipeline, _) = decode("redis-0", &short).unwrap();
+        assert_eq!(encode(&pipeline, 6), lines("A2*3|$4|eval|$1|a|$1|0|"));
+        let new = lines(&format!("A2*3|$4|eval|$257|{}|$1|0|", "x".repeat(257)));
+        let (pipeline, _) = decode("redis-0", &new).unwrap();
+        assert_eq!(encode(&pipeline, 6), new);
     }
 
     #[test]

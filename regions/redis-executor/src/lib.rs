@@ -24,6 +24,7 @@ mod cursors;
 mod error;
 mod events;
 mod executor;
+mod forwarded_scripts;
 mod forwarding;
 mod key_locks;
 mod memory;
@@ -31,6 +32,7 @@ mod open_keys;
 mod pipeline;
 mod procedure;
 mod read_set;
+mod script_cache;
 mod store;
 mod unit;
 
@@ -44,6 +46,7 @@ pub use self::events::{CommandEvents, CommandListener, PipelineAuthor};
 pub use self::executor::{ExecutionObserver, Executor, ScriptEngine};
 pub use self::memory::REDIS_MEMORY_WAIT_MAX;
 pub use self::pipeline::{DATABASES, Pipeline, table_of};
+pub use self::script_cache::ScriptCache;
 pub use self::unit::{Invocation, RepeatedScripts, Unit};
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -19,6 +19,8 @@ pub struct Invocation {
     pub command: &'static Command,
     /// Its name and its arguments.
     pub request: Vec<Bytes>,
+    /// The digest of an `EVAL`'s source, unless the script is new to the region. It can travel in place of the source.
+    pub digest: Option<Bytes>,
 }
 
 /// Commands that are executed atomically.
@@ -42,7 +44,7 @@ impl Invocation {
     pub fn parse(request: Vec<Bytes>) -> Option<Self> {
         let command = Command::find(request.first()?)?;
         check_arity(command.name, command.arity, &request).ok()?;
-        Some(Self { command, request })
+        Some(Self { command, request, digest: None })
     }
 
     /// Returns the source of an `EVAL`.
@@ -111,7 +113,7 @@ impl Unit {
     pub(crate) fn execute(&self, transaction: &mut Transaction<'_>) -> Result<Reply, Abort> {
         let mut replies = Vec::new();
         match self {
-            Self::One(Invocation { command, request }) => {
+            Self::One(Invocation { command, request, .. }) => {
                 return transaction.execute(command, request);
             }
             Self::Watch(keys) => {
@@ -126,7 +128,7 @@ impl Unit {
                         return Ok(Reply::NullArray);
                     }
                 }
-                for Invocation { command, request } in invocations {
+                for Invocation { command, request, .. } in invocations {
                     replies.push(transaction.execute(command, request)?);
                 }
             }

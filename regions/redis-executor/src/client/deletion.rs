@@ -52,7 +52,7 @@ impl Unit {
     /// Returns the keys of a lone `DEL` or `UNLINK`. Other units have none.
     fn deleted_keys(&self) -> &[Bytes] {
         match self {
-            Self::One(Invocation { command, request })
+            Self::One(Invocation { command, request, .. })
                 if matches!(command.name, "del" | "unlink") =>
             {
                 &request[1..]

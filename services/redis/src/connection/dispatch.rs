@@ -215,7 +215,7 @@ fn look_up(request: Vec<Bytes>) -> Result<(&'static str, i8, AdmittedRequest), R
         return Ok((
             command.name,
             command.arity,
-            AdmittedRequest::Data(Invocation { command, request }),
+            AdmittedRequest::Data(Invocation { command, request, digest: None }),
         ));
     }
     if let Some(&ConnectionCommand { name, arity, action }) = commands::find(name) {
@@ -232,7 +232,7 @@ fn pong(invocation: &Invocation) -> Reply {
     ])
 }
 
-fn is_pipelined(Invocation { command, request }: &Invocation, database: usize) -> bool {
+fn is_pipelined(Invocation { command, request, .. }: &Invocation, database: usize) -> bool {
     command.access != KeyAccess::None
         && command.name != "flushdb"
         && KeyCopy::leaving(database, request).is_none()

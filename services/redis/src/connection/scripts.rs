@@ -1,6 +1,7 @@
 //! `EVALSHA` names a script that only this region may know, but the database's home may have to run it.
 //!
-//! So the connection turns it into an `EVAL` with the source, before it is queued or forwarded.
+//! So the connection turns it into an `EVAL` with the source, before it is queued or forwarded. It adds the digest
+//! of a known script, so that nothing on the way to the home hashes the source again.
 
 use std::collections::BTreeMap;
 
@@ -36,21 +37,25 @@ pub(super) fn unknown() -> Reply {
 impl RedisConnection<'_> {
     /// Remembers the script of an `EVAL`, and turns an `EVALSHA` of a known one into that.
     pub(super) fn with_script(&mut self, request: AdmittedRequest) -> AdmittedRequest {
-        let (name, source, words) = match &request {
-            AdmittedRequest::Data(Invocation { command, request })
+        let (name, source, digest, words) = match &request {
+            AdmittedRequest::Data(Invocation { command, request, .. })
                 if command.name.starts_with("eval") =>
             {
                 let source = &request[1];
-                let digest = self.server.scripts.add(source);
+                let digest = tombolo_lua::sha1_hex(source);
+                // A new script may never run again, so a home should neither be asked for it nor keep it.
+                let known_digest =
+                    self.server.scripts.get(digest.as_bytes()).map(|_| digest.as_bytes().into());
+                self.server.scripts.insert(digest.as_bytes(), source);
                 if let Some(multi) = self.multi.as_mut().filter(|multi| multi.scripts.is_flushed) {
                     multi.scripts.loaded.insert(digest.into(), source.clone());
                 }
-                (command.name, source.clone(), request)
+                (command.name, source.clone(), known_digest, request)
             }
             AdmittedRequest::Other(CommandAction::EvalSha(name), words)
                 if let Some(source) = self.find_script(&words[1]) =>
             {
-                (*name, source, words)
+                (*name, source, Some(words[1].clone()), words)
             }
             _ => return request,
         };
@@ -58,7 +63,7 @@ impl RedisConnection<'_> {
         let Some(command) = Command::find(name.as_bytes()) else { return request };
         let after_script = &words[2..];
         let request = [&[name.as_bytes().into(), source], after_script].concat();
-        AdmittedRequest::Data(Invocation { command, request })
+        AdmittedRequest::Data(Invocation { command, request, digest })
     }
 
     fn find_script(&self, digest: &[u8]) -> Option<Bytes> {
@@ -126,7 +131,9 @@ impl RedisConnection<'_> {
 }
 
 fn load(connection: &mut RedisConnection<'_>, arguments: &[Bytes]) -> CommandResult {
-    Ok(Reply::bulk(connection.server.scripts.add(&arguments[1])))
+    let digest = tombolo_lua::sha1_hex(&arguments[1]);
+    connection.server.scripts.insert(digest.as_bytes(), &arguments[1]);
+    Ok(Reply::bulk(digest))
 }
 
 fn exists(connection: &mut RedisConnection<'_>, arguments: &[Bytes]) -> CommandResult {

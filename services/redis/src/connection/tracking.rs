@@ -45,7 +45,7 @@ impl ClientTracking {
     }
 
     pub(super) fn begin_all_reads(&mut self, invocations: &[Invocation]) {
-        for Invocation { command, request } in invocations {
+        for Invocation { command, request, .. } in invocations {
             if command.access != KeyAccess::Read && !command.is_script() {
                 continue;
             }

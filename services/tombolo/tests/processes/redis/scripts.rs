@@ -1,8 +1,10 @@
 //! A script that fails for lack of something that Redis has writes nothing. Other errors keep its writes.
 
+use core::fmt::Write as _;
+
 use tombolo_resp::Reply;
 
-use super::{define_with_home, start, start_alone, start_redis};
+use super::{await_reply, define_with_home, start, start_alone, start_redis};
 use crate::support::RespClient;
 
 const LACKING: &str = "is not supported in scripts; nothing was written by this script";
@@ -155,4 +157,37 @@ fn a_transaction_counts_and_forwards_a_repeated_script_once() {
     let calls = format!("EVALSHA {digest} 0; ").repeat(100);
     let replies = client.ask(&format!("MULTI; {calls}EXEC"));
     assert!(replies.ends_with(" 99 100]"), "{replies}");
+}
+
+#[test]
+fn a_forwarded_script_travels_as_its_digest() {
+    let mut cluster = start();
+    define_with_home(&cluster, 0, "async");
+    let mut client = RespClient::to(cluster.at("b"));
+    // These digits do not compress.
+    let mut source = "return(redis.call('INCR','n'))--".to_owned();
+    for nth in 1..=2_500_u64 {
+        write!(source, "{:x}", nth.wrapping_mul(0x9e37_79b9_7f4a_7c15).wrapping_pow(3)).unwrap();
+    }
+    let digest = client.ask(&format!("SCRIPT LOAD {source}"));
+    let call = format!("EVALSHA {digest} 0");
+    // The home lacks the script, so it must not run the commands before it either.
+    assert_eq!(client.ask(&format!("INCR n; {call}; INCR n")), "1; 2; 3");
+
+    let at_home =
+        RespClient::to(cluster.at("a")).ask(&format!("SCRIPT EXISTS {digest}; SCRIPT FLUSH"));
+    assert_eq!(at_home, "[0]; OK");
+    let sent_bytes = || cluster.at("b").metric("tombolo_link_sent_bytes_total{peer=\"a\"}");
+    let before = sent_bytes();
+    for n in (4..104).step_by(2) {
+        assert_eq!(client.ask(&call), n.to_string());
+        assert_eq!(client.ask(&format!("EVAL {source} 0")), (n + 1).to_string());
+    }
+    let bytes_per_call = (sent_bytes() - before) / 100.0;
+    assert!(0.0 < bytes_per_call && bytes_per_call < 2_000.0, "{bytes_per_call} bytes");
+
+    cluster.at_mut("a").restart();
+    await_reply(&mut client, "DEL nothing", "0");
+    let replies = client.ask(&format!("MULTI; INCR n; {call}; {call}; EXEC"));
+    assert_eq!(replies, "OK; QUEUED; QUEUED; QUEUED; [104 105 106]");
 }
