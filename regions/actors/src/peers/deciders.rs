@@ -87,6 +87,11 @@ impl DeciderNotes {
         self.deciders().count() == 0
     }
 
+    /// See [`Deciders::dropped`].
+    pub fn dropped(&self) -> u64 {
+        self.deciders().dropped()
+    }
+
     /// Returns the peer that is noted for `key`.
     pub fn peer_of(&self, key: IdempotencyKeyHash) -> Option<RegionId> {
         self.deciders().peer_of(key, monotonic_ms())

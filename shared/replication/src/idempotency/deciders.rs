@@ -57,6 +57,7 @@ pub struct Deciders {
     last_number: u64,
     /// The keys whose notes have changed since they were last handed out.
     unstored: BTreeSet<IdempotencyKeyHash>,
+    dropped: u64,
 }
 
 /// The running attempts of one key.
@@ -88,7 +89,9 @@ impl Deciders {
         let mut deciders = Self::default();
         for StoredNote { key, peer, life_s } in stored {
             match peer {
-                Some(peer) => deciders.insert(key, peer, now_ms + u64::from(life_s) * 1_000, 1),
+                Some(peer) => {
+                    deciders.insert(key, peer, now_ms + u64::from(life_s) * 1_000, 1);
+                }
                 None => deciders.remove(key),
             }
         }
@@ -99,6 +102,11 @@ impl Deciders {
     /// Returns the number of notes, including expired ones that are not removed yet.
     pub fn count(&self) -> usize {
         self.notes.len()
+    }
+
+    /// Returns the number of notes that [`Self::NOTES_MAX`] has ended within their keys' lives, since the start.
+    pub fn dropped(&self) -> u64 {
+        self.dropped
     }
 
     /// Returns the peer that is noted for `key`.
@@ -179,7 +187,8 @@ impl Deciders {
                 Some(note) => note.attempts.saturating_add(1),
                 None => 1,
             };
-            self.insert(*key, peer, now_ms.saturating_add(attempt.life_ms), attempts);
+            let oldest = self.insert(*key, peer, now_ms.saturating_add(attempt.life_ms), attempts);
+            self.dropped += u64::from(oldest.is_some_and(|note| note.until_ms > now_ms));
         }
     }
 
@@ -252,7 +261,14 @@ impl Deciders {
         }
     }
 
-    fn insert(&mut self, key: IdempotencyKeyHash, peer: RegionId, until_ms: u64, attempts: u32) {
+    /// Adds a note. Returns the oldest of the same peer, if the limit has ended that.
+    fn insert(
+        &mut self,
+        key: IdempotencyKeyHash,
+        peer: RegionId,
+        until_ms: u64,
+        attempts: u32,
+    ) -> Option<Note> {
         self.remove(key);
         self.last_number += 1;
         self.notes.insert(key, Note { peer, number: self.last_number, until_ms, attempts });
@@ -263,9 +279,10 @@ impl Deciders {
         if of_peer.len() > Self::NOTES_MAX
             && let Some((_, oldest)) = of_peer.pop_first()
         {
-            self.notes.remove(&oldest);
             self.unstored.remove(&oldest);
+            return self.notes.remove(&oldest);
         }
+        None
     }
 
     fn remove(&mut self, key: IdempotencyKeyHash) {

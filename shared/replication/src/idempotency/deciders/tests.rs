@@ -101,4 +101,11 @@ fn a_note_beyond_the_limit_ends_the_oldest_of_the_same_peer() {
     let peers = [0, 1, 2].map(|nth| deciders.peer_of(key(nth), 0));
     assert_eq!(peers, [Some(region("c")), None, Some(region("b"))]);
     assert_eq!(deciders.count(), Deciders::NOTES_MAX + 1);
+    assert_eq!(deciders.dropped(), 1);
+
+    // A note that has expired is no loss.
+    let mut late = deciders.begin([key(0)].into(), 1, u64::MAX - 1);
+    deciders.note(&mut late, region("b"), u64::MAX - 1);
+    assert_eq!(deciders.count(), Deciders::NOTES_MAX);
+    assert_eq!(deciders.dropped(), 1);
 }

@@ -48,4 +48,9 @@ pub(crate) fn report(
     }
     out.gauge("tombolo_idempotency_keys", "Idempotency keys that the region remembers.")
         .value(&[], region.data().view().ledger_use().records);
+    out.counter(
+        "tombolo_idempotency_notes_dropped_total",
+        "Notes of forwarded writes that their limit ended while their idempotency keys were alive. A retry may then count twice.",
+    )
+    .value(&[], region.peers().deciders().dropped());
 }
