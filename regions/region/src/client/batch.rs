@@ -245,7 +245,8 @@ impl Client<'_> {
     ) -> Result<PartOutcome, RequestError> {
         let BatchPart { route, writes, .. } = part;
         let typed = || ItemRequest::Batch { writes: writes.to_vec(), options: *options };
-        // An earlier attempt has passed the part on whole if it did not know its table yet.
+        // An earlier attempt has passed the part on whole if it did not know its table yet. Only a patch waits
+        // for its table before it gets here; a put or a delete does not.
         let is_passed_on = attempt.is_some_and(Attempt::has_peer);
         let key_writer = match *route {
             PartRoute::ByKey(key_writer) if key_writer.routes_each_entry() && !is_passed_on => {
