@@ -77,19 +77,22 @@ impl Drop for PlainConnection {
 }
 
 impl Tls {
-    /// Accepts a client of the API, admin or Redis listener within `wait`.
+    /// Accepts a client of the API, admin or Redis listener, unless `expiry` ends first.
     pub async fn accept_https(
         &self,
         listener: Listener,
         stream: TcpStream,
-        wait: Duration,
+        expiry: impl Future<Output = ()>,
     ) -> Result<Accepted<Box<TlsStream>>, HandshakeError> {
         let credentials = self.0.credentials.load_full();
         let address = stream.peer_addr().ok();
         let is_on = credentials.settings.tls.mode(listener) != TlsMode::Off;
         let config = if is_on { credentials.https.clone() } else { None };
-        let accepted = timeout(wait, accept(config.map(TlsAcceptor::from), stream)).await;
-        let accepted = accepted.unwrap_or(Err(HandshakeError::Timeout));
+        let accepted = tokio::select! {
+            biased;
+            accepted = accept(config.map(TlsAcceptor::from), stream) => accepted,
+            () = expiry => Err(HandshakeError::Timeout),
+        };
         accepted.inspect_err(|error| self.record(listener, address, error))
     }
 

@@ -1,5 +1,6 @@
 //! These modules read and write the syntax of HTTP: paths, headers and responses. They know no handler.
 
+pub(crate) mod client_timer;
 pub(crate) mod connections;
 pub(crate) mod entity_tags;
 pub(crate) mod long_body;

@@ -110,6 +110,8 @@ pub(crate) enum Problem {
         detail: String,
         problem: Box<Self>,
     },
+    #[error("the request line and headers did not arrive within {timeout:?}")]
+    HeadTimeout { timeout: Duration },
     #[error("the body did not arrive within {timeout:?}")]
     BodyTimeout { timeout: Duration },
     /// The body ended before its declared length, or its chunks are malformed.

@@ -25,7 +25,8 @@ accepts `GET` also accepts `HEAD`. Every error is `application/problem+json` wit
 `retryable` says whether a retry is safe and may succeed, and its `outcome` says whether the request \
 took effect. An unknown path gets 404 `no_such_route`. An unsupported method gets 405 \
 `method_not_allowed` with `Allow`. A path of more than 8192 bytes gets 414 `path_too_long`. A request \
-that is not valid HTTP gets a status and no body. Every response carries a session token. A client that \
+that is not valid HTTP gets a status and no body. A connection whose first headers are late gets 408 \
+`head_timeout`. Every response carries a session token. A client that \
 sends its latest token to any region sees nothing older than its earlier reads and writes. An unknown \
 query parameter gets 400 `unknown_parameter`. A parameter of another call is ignored, unless it selects \
 an item or a range and the call changes a table. A definition that needs a feature of a later version \

@@ -44,7 +44,11 @@ fn every_code_is_documented() {
     for &code in Code::ALL {
         let is_general = matches!(
             code,
-            Code::NoSuchRoute | Code::MethodNotAllowed | Code::PathTooLong | Code::OutsideSpace
+            Code::NoSuchRoute
+                | Code::MethodNotAllowed
+                | Code::PathTooLong
+                | Code::HeadTimeout
+                | Code::OutsideSpace
         );
         assert!(!is_general || introduction.contains(code.name()), "{code:?}");
         // No call is meant to get the fallback code.

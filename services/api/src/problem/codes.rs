@@ -88,6 +88,7 @@ impl Problem {
             Self::BadEntry { .. } => Code::BadEntry,
             Self::TooManyEntries { .. } => Code::TooManyEntries,
             Self::AtEntry { problem, .. } => problem.code(),
+            Self::HeadTimeout { .. } => Code::HeadTimeout,
             Self::BodyTimeout { .. } => Code::BodyTimeout,
             Self::BodyIncomplete => Code::BodyIncomplete,
             Self::Json(_) | Self::BodyEncoding { .. } => Code::MalformedJson,

@@ -14,11 +14,11 @@ use actix_web::body::{BodyStream, MessageBody};
 use actix_web::dev::Payload;
 use actix_web::http::header::{self, HeaderMap};
 use actix_web::web::{Bytes, BytesMut};
-use tokio::time::{Instant, sleep_until};
 
 pub(crate) use self::budget::{TURN_BYTES, parse_aside, read_reserved};
 pub(crate) use self::encoding::parse_json;
 pub(crate) use self::filtered::read_filtered;
+use crate::http::client_timer::ClientTimer;
 use crate::problem::Problem;
 
 /// An upload gets another second for this many bytes. A phone needs minutes for a large attachment.
@@ -93,10 +93,9 @@ fn check_head(headers: &HeaderMap, limits: BodyLimits) -> Result<(), Problem> {
     declared_length(headers, limits).map(drop)
 }
 
-/// Returns the time at which an upload fails that has brought `length` bytes so far.
-fn upload_deadline(began: Instant, length: usize, timeout: Duration) -> Instant {
-    let earned = Duration::from_secs((length / UPLOAD_BYTES_PER_S_MIN) as u64);
-    Instant::now().min(began + earned) + timeout
+/// Returns the further time that an upload has earned with `length` bytes.
+fn upload_time(length: usize) -> Duration {
+    Duration::from_secs((length / UPLOAD_BYTES_PER_S_MIN) as u64)
 }
 
 /// Reads the whole body. On success it leaves `payload` empty.
@@ -127,8 +126,7 @@ async fn collect_chunks(
     mut reserve: impl AsyncFnMut(usize) -> Result<usize, Problem>,
 ) -> Result<Bytes, Problem> {
     let BodyLimits { bytes_max, timeout, is_upload } = limits;
-    let began = Instant::now();
-    let mut deadline = pin!(sleep_until(began + timeout));
+    let mut timer = ClientTimer::start(timeout);
     // In HTTP/1, the first poll precedes the bytes that arrived with the head, and actix-http polls again at
     // once. A real waker would make it process the whole connection once more.
     let mut is_first = matches!(payload, Payload::H1 { .. });
@@ -146,16 +144,16 @@ async fn collect_chunks(
     while let Some(chunk) = tokio::select! {
         biased;
         chunk = next() => chunk,
-        () = &mut deadline => return Err(Problem::BodyTimeout { timeout }),
+        () = timer.expiry() => return Err(Problem::BodyTimeout { timeout }),
     } {
         let chunk = chunk.map_err(|_| Problem::BodyIncomplete)?;
         let length = first.len() + rest.len() + chunk.len();
         if length > bytes_max {
             return Err(Problem::TooLarge { bytes_max });
         }
-        let capacity = reserve(length).await?;
+        let capacity = timer.count(reserve(length)).await?;
         if is_upload {
-            deadline.as_mut().reset(upload_deadline(began, length, timeout));
+            timer.extend(upload_time(length));
         }
         if first.is_empty() && rest.is_empty() {
             // Nearly every body arrives at once and is then not copied.

@@ -1,6 +1,7 @@
 //! A client stream gives each request head a deadline, and keeps it from the library until there is memory for it.
 //!
-//! actix-http times only a connection's first head, so one byte of a second would hold it forever.
+//! actix-http times only a connection's first head, so one byte of a second would hold it forever. Its timer also runs
+//! while the process is frozen, and its 408 has no body. So that timer is off, and this stream writes the 408.
 //! `http.keep_alive_s` bounds the time between requests, and `http.body_timeout_ms` the time for a body.
 //!
 //! Some clients send an empty line after a body. actix-http then stops its idle timer, so this stream takes
@@ -11,17 +12,23 @@ use core::task::{Context, Poll, ready};
 use core::time::Duration;
 use std::io;
 use std::rc::Rc;
+use std::time::SystemTime;
 
-use actix_web::rt::time::{Sleep, sleep};
+use actix_web::body::MessageBody as _;
+use actix_web::http::header::HttpDate;
+use futures_util::future::LocalBoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::connection_memory::ConnectionMemory;
 use super::pipelining::Pipelining;
+use crate::http::client_timer::ClientTimer;
+use crate::http::reply::ResponseHeaders;
+use crate::problem::Problem;
 
 /// The longest waits for a client.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Timeouts {
-    /// From the first byte of a head to its last.
+    /// From the first byte of a head to its last. For a connection's first head, it counts from the connection's start.
     pub(super) head: Duration,
     /// From an empty line to the first byte of the next head.
     pub(super) idle: Duration,
@@ -34,7 +41,10 @@ pub(super) struct ClientStream<S, D> {
     stream: S,
     timeouts: Timeouts,
     /// The deadline for the next head to begin or the current one to end. It is set once a read must wait.
-    deadline: Option<Pin<Box<Sleep>>>,
+    deadline: Option<LocalBoxFuture<'static, ()>>,
+    responses: Rc<ResponseHeaders>,
+    /// The unsent rest of the 408. It is set once a deadline has passed, and nothing is read after that.
+    refusal: Option<Vec<u8>>,
 }
 
 impl<S, D> ClientStream<S, D> {
@@ -42,17 +52,44 @@ impl<S, D> ClientStream<S, D> {
         stream: S,
         timeouts: Timeouts,
         memory: Rc<ConnectionMemory>,
+        responses: Rc<ResponseHeaders>,
         data: D,
     ) -> Self {
-        Self { data, pipelining: Pipelining::new(memory), stream, timeouts, deadline: None }
+        let pipelining = Pipelining::new(memory);
+        Self { data, pipelining, stream, timeouts, deadline: None, responses, refusal: None }
     }
 
     /// Returns the timeout that this stream enforces at its current position.
     fn timeout(&self) -> Option<Duration> {
-        if self.pipelining.framing.is_within_head() {
+        if self.awaits_first_head() || self.pipelining.framing.is_within_head() {
             return Some(self.timeouts.head);
         }
         self.pipelining.framing.is_after_empty_lines().then_some(self.timeouts.idle)
+    }
+
+    fn awaits_first_head(&self) -> bool {
+        self.pipelining.framing.heads() == 0
+    }
+
+    /// Returns the response to a late head, as HTTP/1.1.
+    fn encode_refusal(&self) -> Vec<u8> {
+        let problem = Problem::HeadTimeout { timeout: self.timeouts.head };
+        let (head, body) = problem.reply(&self.responses).into_parts();
+        // A problem's body is never a stream.
+        let body = body.try_into_bytes().unwrap_or_default();
+        let mut bytes = format!(
+            "HTTP/1.1 {}\r\ncontent-length: {}\r\nconnection: close\r\ndate: {}\r\n",
+            head.status(),
+            body.len(),
+            HttpDate::from(SystemTime::now()),
+        )
+        .into_bytes();
+        for (name, value) in head.headers() {
+            bytes.extend([name.as_str().as_bytes(), b": ", value.as_bytes(), b"\r\n"].concat());
+        }
+        bytes.extend(b"\r\n");
+        bytes.extend(body);
+        bytes
     }
 }
 
@@ -83,6 +120,9 @@ impl<S: AsyncRead + Unpin, D: Unpin> AsyncRead for ClientStream<S, D> {
         if client.pipelining.progress.is_upgraded.get() {
             return client.poll_bytes(task, buffer);
         }
+        if client.refusal.is_some() {
+            return Poll::Ready(Ok(()));
+        }
         if client.pipelining.is_paused() {
             return Poll::Pending;
         }
@@ -90,13 +130,16 @@ impl<S: AsyncRead + Unpin, D: Unpin> AsyncRead for ClientStream<S, D> {
         match client.poll_bytes(task, buffer) {
             Poll::Pending => {
                 let Some(timeout) = client.timeout() else { return Poll::Pending };
-                let deadline = client.deadline.get_or_insert_with(|| Box::pin(sleep(timeout)));
+                let deadline = client.deadline.get_or_insert_with(|| {
+                    Box::pin(async move { ClientTimer::start(timeout).expiry().await })
+                });
                 ready!(deadline.as_mut().poll(task));
                 tracing::debug!("timed out waiting for a request's headers");
+                client.refusal = Some(client.encode_refusal());
                 Poll::Ready(Ok(()))
             }
             Poll::Ready(Ok(())) => {
-                if client.pipelining.admit(buffer, before) {
+                if client.pipelining.admit(buffer, before) && !client.awaits_first_head() {
                     client.deadline = None;
                 }
                 if client.pipelining.is_paused() && buffer.filled().len() == before {
@@ -134,8 +177,20 @@ impl<S: AsyncWrite + Unpin, D: Unpin> AsyncWrite for ClientStream<S, D> {
         Poll::Ready(Ok(()))
     }
 
+    /// Sends the 408 first, if the late head was the connection's first. A client could take a later one for the
+    /// answer to another request.
     fn poll_shutdown(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(task)
+        let client = &mut *self;
+        while client.pipelining.progress.answered.get() == 0
+            && let Some(refusal) = client.refusal.as_mut().filter(|refusal| !refusal.is_empty())
+        {
+            let written = ready!(Pin::new(&mut client.stream).poll_write(task, refusal))?;
+            if written == 0 {
+                return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
+            }
+            refusal.drain(..written);
+        }
+        Pin::new(&mut client.stream).poll_shutdown(task)
     }
 }
 
@@ -143,7 +198,8 @@ impl<S: AsyncWrite + Unpin, D: Unpin> AsyncWrite for ClientStream<S, D> {
 mod tests {
     use futures_util::FutureExt as _;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
-    use tokio::time::{Instant, timeout};
+    use tokio::time::{Instant, advance, timeout};
+    use tombolo_causality::RegionId;
     use tombolo_region::memory::{MemoryBudget, Purpose};
 
     use super::*;
@@ -156,7 +212,8 @@ mod tests {
     fn connect() -> (DuplexStream, ClientStream<DuplexStream, ()>) {
         let (client, stream) = duplex(1 << 10);
         let full = || MemoryBudget::unlimited().with_cap(Purpose::Connections, 0);
-        (client, ClientStream::new(stream, TIMEOUTS, ConnectionMemory::new(full), ()))
+        let responses = Rc::new(ResponseHeaders::new(RegionId::new("a").unwrap()));
+        (client, ClientStream::new(stream, TIMEOUTS, ConnectionMemory::new(full), responses, ()))
     }
 
     /// Returns the number of requests that can be read at once.
@@ -205,24 +262,59 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn after_an_empty_line_the_next_request_has_the_idle_time_to_begin() {
-        let (mut client, mut server) = connect();
-        let mut deadlines = Vec::new();
-        let began = Instant::now();
-        for sent in [&[REQUEST, b"\r\n"].concat()[..], b"\r\n"] {
-            client.write_all(sent).await.unwrap();
-            let read = timeout(3 * HEAD_TIMEOUT, server.read_to_end(&mut Vec::new())).await;
-            assert!(read.is_err(), "the connection ended");
-            deadlines.push(server.deadline.as_ref().unwrap().deadline());
-        }
-        assert!(deadlines[0] >= began + TIMEOUTS.idle);
-        assert_eq!(deadlines[0], deadlines[1], "another empty line gives no more time");
+    #[tokio::test(start_paused = true)]
+    async fn a_late_first_head_gets_a_problem() {
+        for partial_head in [&b""[..], b"\r\n", b"GET / HT"] {
+            let (mut client, mut server) = connect();
+            let began = Instant::now();
+            timeout(HEAD_TIMEOUT / 2, server.read_u8()).await.unwrap_err();
+            client.write_all(partial_head).await.unwrap();
+            server.read_to_end(&mut Vec::new()).await.unwrap();
+            assert_eq!(began.elapsed(), HEAD_TIMEOUT);
+            client.write_all(REQUEST).await.unwrap();
+            assert_eq!(server.read(&mut [0]).await.unwrap(), 0, "a refused request is read");
 
-        // The head's timeout applies from its first byte.
-        client.write_all(b"G").await.unwrap();
-        let read = timeout(TIMEOUTS.idle / 2, server.read_to_end(&mut Vec::new())).await;
-        read.expect("the connection is held").unwrap();
+            server.shutdown().await.unwrap();
+            let mut answer = String::new();
+            client.read_to_string(&mut answer).await.unwrap();
+            let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+            let length = body.len();
+            let start = format!("HTTP/1.1 408 Request Timeout\r\ncontent-length: {length}\r\n");
+            assert!(
+                head.starts_with(&start) && head.contains("application/problem+json"),
+                "{head}"
+            );
+            let body: serde_json::Value = serde_json::from_str(body).unwrap();
+            assert_eq!([&body["code"], &body["outcome"]], ["head_timeout", "not_applied"]);
+            assert_eq!(body["retryable"], true);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_head_outlasts_a_freeze() {
+        let (mut client, mut server) = connect();
+        assert_eq!(read_requests(&mut server), 0);
+        advance(100 * HEAD_TIMEOUT).await;
+        // A process that thaws sees its timers before it sees the bytes of its sockets.
+        assert_eq!(read_requests(&mut server), 0);
+        client.write_all(REQUEST).await.unwrap();
+        assert_eq!(read_requests(&mut server), 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn after_an_empty_line_the_next_request_has_the_idle_time_to_begin() {
+        // Another empty line gives no more time. The head's timeout applies from its first byte.
+        let half = TIMEOUTS.idle / 2;
+        for (next, time_left) in [(&b"\r\n"[..], half), (b"G", HEAD_TIMEOUT)] {
+            let (mut client, mut server) = connect();
+            client.write_all(&[REQUEST, b"\r\n"].concat()).await.unwrap();
+            let read = timeout(half, server.read_to_end(&mut Vec::new())).await;
+            assert!(read.is_err(), "the connection ended");
+            let began = Instant::now();
+            client.write_all(next).await.unwrap();
+            server.read_to_end(&mut Vec::new()).await.unwrap();
+            assert_eq!(began.elapsed(), time_left);
+        }
     }
 
     #[tokio::test]

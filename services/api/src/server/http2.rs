@@ -34,6 +34,7 @@ use super::connection_memory::ConnectionMemory;
 use super::dispatchers::Dispatchers;
 use super::listener::HEAD_TIMEOUT;
 use super::paced::Paced;
+use crate::http::client_timer::ClientTimer;
 use crate::http::connections::ClientConnection;
 
 /// The most concurrent requests of one connection.
@@ -75,7 +76,9 @@ pub(super) async fn serve(
     builder.max_send_buffer_size(SMALL_BYTES);
     builder.data_frame_budget(SHORT_FRAMES_MAX * (FRAME_OVERHEAD_BYTES - 1));
     let socket = Paced::new(stream, memory, Some(ArrivingHeads::new(Rc::clone(memory))));
-    let Ok(Ok(mut server)) = timeout(HEAD_TIMEOUT, builder.handshake(socket)).await else {
+    let Some(Ok(mut server)) =
+        ClientTimer::start(HEAD_TIMEOUT).wait(builder.handshake(socket)).await
+    else {
         return tracing::debug!("a client did not begin HTTP/2");
     };
     let mut running = FuturesUnordered::new();

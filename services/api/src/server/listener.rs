@@ -34,7 +34,9 @@ use super::paced::Paced;
 use super::pipelining::Progress;
 use super::tunnel::{Tunnels, inbound};
 use super::{half_close, http2, redis};
+use crate::http::client_timer::ClientTimer;
 use crate::http::connections::{ClientConnection, Connections, Via};
+use crate::http::reply::ResponseHeaders;
 use crate::http::route::ListenerKind;
 use crate::http::upstream::Socket;
 
@@ -96,7 +98,8 @@ pub(super) fn server(
         });
         let http1 = HttpService::build()
             .keep_alive(keep_alive)
-            .client_request_timeout(HEAD_TIMEOUT)
+            // The client stream times all heads.
+            .client_request_timeout(Duration::ZERO)
             .client_disconnect_timeout(LINGER)
             // Idle connections end at once when the server is stopped.
             .graceful_shutdown_signal(stopping.clone())
@@ -104,18 +107,21 @@ pub(super) fn server(
                 data.insert((Rc::clone(&stream.data), Rc::clone(&stream.pipelining.progress)));
             })
             .h1(answer);
-        let http1 = shared(http1, Arc::clone(&dispatchers.tunnels), kind);
+        let responses = Rc::new(ResponseHeaders::new(dispatchers.tunnels.settings.region.name));
+        let http1 = shared(http1, Arc::clone(&dispatchers.tunnels), kind, Rc::clone(&responses));
         apply_fn_factory(http1, move |stream: TcpStream, http1| {
             set_options(&stream, stall_timeout);
             let dispatchers = Rc::clone(&dispatchers);
             let http1 = Rc::clone(http1);
+            let responses = Rc::clone(&responses);
             let stopping = stopping();
             let from = stream.peer_addr().ok();
             let open = connections.open();
             async move {
+                let mut timer = ClientTimer::start(HEAD_TIMEOUT);
                 // The handshake has counted and logged its failure.
                 let Ok(mut accepted) =
-                    dispatchers.tls().accept_https(kind.into(), stream, HEAD_TIMEOUT).await
+                    dispatchers.tls().accept_https(kind.into(), stream, timer.expiry()).await
                 else {
                     return Ok::<_, DispatchError>(());
                 };
@@ -154,7 +160,9 @@ pub(super) fn server(
                     // The dispatcher tells the client.
                     dispatchers.tls().record(kind.into(), from, &HandshakeError::PlainText);
                 }
-                http1.call(http1_connection(stream, connection, memory, keep_alive)).await
+                http1
+                    .call(http1_connection(stream, connection, memory, keep_alive, responses))
+                    .await
             }
         })
     };
@@ -197,6 +205,7 @@ fn shared<F>(
     factory: F,
     tunnels: Arc<Tunnels>,
     kind: ListenerKind,
+    responses: Rc<ResponseHeaders>,
 ) -> impl ServiceFactory<
     Http1Connection,
     Config = (),
@@ -218,6 +227,7 @@ where
     fn_factory(move || {
         let service = factory.new_service(());
         let tunnels = Arc::clone(&tunnels);
+        let responses = Rc::clone(&responses);
         async move {
             let service = Rc::new(service.await?);
             let http1 = Rc::clone(&service);
@@ -228,7 +238,13 @@ where
                 let memory = ConnectionMemory::new(move || budget.clone());
                 // A failure concerns only the other end, as with a client's connection.
                 http1
-                    .call(http1_connection(socket, connection, memory, keep_alive))
+                    .call(http1_connection(
+                        socket,
+                        connection,
+                        memory,
+                        keep_alive,
+                        Rc::clone(&responses),
+                    ))
                     .map(drop)
                     .boxed_local()
             };
@@ -243,10 +259,12 @@ fn http1_connection(
     connection: Rc<ClientConnection>,
     memory: Rc<ConnectionMemory>,
     keep_alive: Duration,
+    responses: Rc<ResponseHeaders>,
 ) -> Http1Connection {
     let from = connection.remote;
     let timeouts = Timeouts { head: HEAD_TIMEOUT, idle: keep_alive };
-    (ClientStream::new(Paced::new(socket, &memory, None), timeouts, memory, connection), from)
+    let socket = Paced::new(socket, &memory, None);
+    (ClientStream::new(socket, timeouts, memory, responses, connection), from)
 }
 
 #[expect(clippy::redundant_allocation, reason = "each worker keeps its own reference count")]

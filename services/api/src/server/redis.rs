@@ -17,6 +17,7 @@ use tombolo_tls::{Accepted, HandshakeError, Tls};
 use super::api::Api;
 use super::dispatchers::Dispatchers;
 use super::listener::HEAD_TIMEOUT;
+use crate::http::client_timer::ClientTimer;
 use crate::http::upstream::Socket;
 use crate::problem::Problem;
 
@@ -57,11 +58,12 @@ pub(super) async fn answer(
     let mode = tls.mode(Listener::Redis);
     // A pool opens plain connections long before it uses them. A TLS client speaks at once.
     let accepted = if mode == TlsMode::Optional
-        && timeout(HEAD_TIMEOUT, stream.peek(&mut [0])).await.is_err()
+        && ClientTimer::start(HEAD_TIMEOUT).wait(stream.peek(&mut [0])).await.is_none()
     {
         Accepted::Plain(stream)
     } else {
-        tls.accept_https(Listener::Redis, stream, HEAD_TIMEOUT).await.map_err(io::Error::other)?
+        let mut timer = ClientTimer::start(HEAD_TIMEOUT);
+        tls.accept_https(Listener::Redis, stream, timer.expiry()).await.map_err(io::Error::other)?
     };
     let (mut socket, api) = match accepted {
         Accepted::Tls(stream) => (Socket::Right(stream), api),

@@ -9,7 +9,7 @@ use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::thread;
 use std::time::Duration;
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use serde_json::json;
 
 use crate::support::{DataSummary, Distance, LocalCluster, LocalRegion, connect, eventually};
@@ -195,6 +195,39 @@ fn slow_clients_are_disconnected() {
     for ((_, bytes), answer) in trickles.iter().zip(&answers) {
         assert_refused(&String::from_utf8_lossy(bytes), answer);
     }
+    let late_head = String::from_utf8_lossy(&answers[0]);
+    assert!(late_head.contains(r#""code":"head_timeout""#), "{late_head}");
     // No write was applied.
     assert_eq!(a.value("notes", "k"), serde_json::Value::Null);
+}
+
+#[test]
+fn a_region_that_thaws_serves_the_requests_that_have_arrived() {
+    let cluster = LocalCluster::start_alone(&|settings| {
+        settings.http.body_timeout = Duration::from_secs(5);
+    });
+    let a = cluster.at("a");
+    a.define("notes", "register");
+    let request = "PUT /v1/tables/notes/items/k HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\
+        Content-Type: application/json\r\nContent-Length: 1\r\n\r\n1";
+    // The freeze comes before the head, within it, and before the body.
+    let mut clients = [0, 10, request.len() - 1].map(|cut| {
+        let (before, after) = request.split_at(cut);
+        let mut stream = connect(a.api);
+        stream.write_all(before.as_bytes()).unwrap();
+        (stream, after)
+    });
+    a.put("notes", "k", 0);
+    a.process().signal(Signal::STOP);
+    // Another region runs meanwhile, and shows when a head's time is over.
+    let running = LocalCluster::start_alone(&|_| {});
+    for (stream, after) in &mut clients {
+        stream.write_all(after.as_bytes()).unwrap();
+    }
+    assert!(send_raw(running.at("a").api, b"").starts_with(b"HTTP/1.1 408"));
+    a.process().signal(Signal::CONT);
+    for (stream, after) in &mut clients {
+        let answer = String::from_utf8(read_to_the_end(stream)).unwrap();
+        assert!(answer.starts_with("HTTP/1.1 200"), "{after:?} is answered {answer}");
+    }
 }

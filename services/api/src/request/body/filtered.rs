@@ -6,11 +6,11 @@ use actix_web::dev::Payload;
 use actix_web::http::header::HeaderMap;
 use actix_web::web::Bytes;
 use futures_util::StreamExt as _;
-use tokio::time::{Instant, timeout_at};
 use tombolo_region::memory::{Account, Purpose, Reservation};
 
 use super::budget::{SMALL_BODY_BYTES, reserve_arriving, reserve_decoded};
-use super::{BodyLimits, check_head, upload_deadline};
+use super::{BodyLimits, check_head, upload_time};
+use crate::http::client_timer::ClientTimer;
 use crate::problem::Problem;
 
 /// Reads an upload, and returns what `filter` has kept of it. The filter keeps at most `kept_bytes_max`.
@@ -25,13 +25,14 @@ pub(crate) async fn read_filtered(
     check_head(headers, limits)?;
     let BodyLimits { bytes_max, timeout, .. } = limits;
     let may_wait = matches!(payload, Payload::H1 { .. });
-    let began = Instant::now();
+    let mut timer = ClientTimer::start(timeout);
     let mut memory = account.empty(Purpose::Arriving);
     let mut kept = Vec::new();
     let mut length = 0;
     loop {
-        let next = timeout_at(upload_deadline(began, length, timeout), payload.next()).await;
-        let Some(chunk) = next.map_err(|_| Problem::BodyTimeout { timeout })? else { break };
+        timer.extend(upload_time(length));
+        let next = timer.wait(payload.next()).await;
+        let Some(chunk) = next.ok_or(Problem::BodyTimeout { timeout })? else { break };
         let chunk = chunk.map_err(|_| Problem::BodyIncomplete)?;
         length += chunk.len();
         if length > bytes_max {
@@ -39,7 +40,7 @@ pub(crate) async fn read_filtered(
         }
         let capacity = (kept.len() + chunk.len()).next_power_of_two().min(kept_bytes_max);
         if capacity > memory.bytes().max(SMALL_BODY_BYTES) {
-            memory = reserve_arriving(memory, may_wait, capacity, limits).await?;
+            memory = timer.count(reserve_arriving(memory, may_wait, capacity, limits)).await?;
             kept.reserve_exact(capacity.saturating_sub(kept.len()));
         }
         filter(&mut kept, &chunk);

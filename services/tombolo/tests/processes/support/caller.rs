@@ -146,8 +146,6 @@ impl RecordingClient {
             return match reply.body["outcome"].as_str() {
                 Some("not_applied") => RecordedOutcome::Refused(code.to_owned()),
                 Some("unknown" | "applied_locally") => RecordedOutcome::Unknown,
-                // The region was suspended past the request timeout, and never read the request.
-                _ if reply.status == 408 => RecordedOutcome::Refused("unreachable".to_owned()),
                 _ => panic!("{reply:?}"),
             };
         }

@@ -81,6 +81,9 @@ error_codes! {
     ValueTooLarge("value_too_large", 413, NotApplied, Final, "The value is too large")
         meaning: "The body, or the item that it would produce, is too large."
         remedy: "Split the value, or raise the [limit](limits/requests.md)."
+    HeadTimeout("head_timeout", 408, NotApplied, Transient, "Timed out reading the headers")
+        meaning: "The request line and headers of a connection's first request did not arrive in time."
+        remedy: "Retry the request on a new connection."
     BodyTimeout("body_timeout", 408, NotApplied, Transient, "Timed out reading the body")
         meaning: "The body did not arrive in time."
         remedy: "Retry the request."
