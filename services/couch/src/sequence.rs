@@ -101,6 +101,11 @@ impl Sequence {
         self.base.join(vector);
     }
 
+    /// Forgets that the client has received the changes outside `vector`, so that their documents are listed again.
+    pub(crate) fn take_back(&mut self, vector: &VersionVector) {
+        self.base.meet(vector);
+    }
+
     /// Returns true if it costs little to read again from here to `later`.
     ///
     /// A client that got no row keeps such a sequence. Otherwise it would write a checkpoint, which is a change

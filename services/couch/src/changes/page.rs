@@ -99,7 +99,12 @@ impl ChangesPage {
         goal: &VersionVector,
     ) -> Result<(), CouchError> {
         let wanted = self.limit - self.rows.count;
-        self.step = self.step.sequence().clone().step(slice, goal, wanted)?;
+        let mut sequence = self.step.sequence().clone();
+        if !self.rows.shows_all_leaves {
+            // The winner here may lose to a revision that the client has had from another region.
+            sequence.take_back(slice.vector());
+        }
+        self.step = sequence.step(slice, goal, wanted)?;
         Ok(())
     }
 

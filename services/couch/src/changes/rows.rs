@@ -48,7 +48,7 @@ pub(super) struct FeedRows {
     pub(super) count: usize,
     pub(super) sequences: ClientSequences,
     selector: Option<Selector>,
-    shows_all_leaves: bool,
+    pub(super) shows_all_leaves: bool,
     /// The form of `doc`, if rows have one.
     document: Option<RenderOptions>,
 }

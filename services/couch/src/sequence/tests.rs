@@ -245,6 +245,19 @@ fn a_first_listing_continues_in_a_region_that_is_behind() {
 }
 
 #[test]
+fn a_sequence_that_is_taken_back_lists_the_missing_changes_again() {
+    let mut behind = ModelRegion::of("ab");
+    behind.write(1, 9, ["c"]);
+    let ahead = ModelRegion::of("abc");
+    let mut client = ModelClient::default();
+    assert_eq!(client.read(&ahead, 9), "abc");
+    client.since.take_back(&behind.vector);
+    assert_eq!(client.read(&behind, 9), "c");
+    behind.receive(ahead.changes, 9);
+    assert_eq!(client.read(&behind, 9), "c");
+}
+
+#[test]
 fn a_sequence_older_than_the_journal_lists_only_what_has_changed() {
     let mut client = ModelClient::default();
     client.read(&ModelRegion::of("abcdef"), 9);
