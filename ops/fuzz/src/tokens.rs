@@ -1,5 +1,5 @@
-//! Fuzzes the tokens that clients return: session tokens, cursors, versions and access tokens. It also
-//! fuzzes the principal in the header of a forwarded request.
+//! Fuzzes the tokens that clients return: session tokens, cursors, versions, positions and access tokens.
+//! It also fuzzes the principal in the header of a forwarded request.
 //!
 //! Each input is decoded as it is and as the content of a forged token. Anybody can compute a checksum, and
 //! anybody with the cluster's secret can compute a session's tag.
@@ -9,8 +9,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use tombolo_causality::{Session, TaggedVector, VersionVector};
 use tombolo_protocol::{
     ConflictCursor, SessionKey, TOKEN_BYTES_MAX, decode_conflict_cursor, decode_cursor,
-    decode_principal, decode_session, decode_tagged, encode_conflict_cursor, encode_cursor,
-    encode_principal, encode_session, encode_tagged,
+    decode_feed_position, decode_principal, decode_session, decode_tagged, encode_conflict_cursor,
+    encode_cursor, encode_feed_position, encode_principal, encode_session, encode_tagged,
 };
 use tombolo_replication::access::{Secret, TokenId};
 
@@ -55,6 +55,13 @@ fn texts(text: &str) {
         Ok(version) => {
             let write = |version: &TaggedVector| encode_tagged(&version.vector, &version.tags);
             check_round_trip(&version, write, |text| decode_tagged(text));
+        }
+        Err(error) => check_error(&error),
+    }
+    match decode_feed_position(text) {
+        Ok(position) => {
+            let write = |it: &TaggedVector| encode_feed_position(&it.vector, &it.tags);
+            check_round_trip(&position, write, |text| decode_feed_position(text));
         }
         Err(error) => check_error(&error),
     }

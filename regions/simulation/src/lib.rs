@@ -66,6 +66,8 @@ mod space_changes;
 mod split_groups;
 #[cfg(test)]
 mod stalls;
+#[cfg(test)]
+mod stranded_positions;
 mod strategies;
 mod survey;
 #[cfg(test)]

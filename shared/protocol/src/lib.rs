@@ -113,4 +113,7 @@ pub use stored_rows::RowReplicas;
 pub use tentative::{decode_void_write, encode_void_write};
 pub use timeline::{decode_timeline, encode_timeline};
 pub use tunnel_mark::{TunnelClient, TunnelMark};
-pub use version::{decode_tagged, decode_version, encode_tagged, encode_version};
+pub use version::{
+    decode_feed_position, decode_tagged, decode_version, encode_feed_position, encode_tagged,
+    encode_version,
+};

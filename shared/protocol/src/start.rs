@@ -17,7 +17,7 @@ use crate::rules::{ascending, at_most, require};
 
 const WHAT: &str = "start ids";
 /// The most tags of a token: a checked and an unchecked one for each entry of the largest vector.
-const TAGS_MAX: usize = 2 * STREAMS_MAX;
+pub(crate) const TAGS_MAX: usize = 2 * STREAMS_MAX;
 
 /// The tags of a token. Each has the index of an entry, its distance from that entry's sequence, and its id or 0.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

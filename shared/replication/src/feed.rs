@@ -5,14 +5,16 @@
 
 mod builder;
 mod cursor;
+mod stranded;
 
 use core::time::Duration;
 
-use tombolo_causality::{TaggedVector, VersionVector};
+use tombolo_causality::{StartTags, TaggedVector, VersionVector};
 use tombolo_datatypes::{Projection, Selector, WriteId};
 
 pub use self::builder::BatchBuilder;
 pub use self::cursor::{FeedCursor, Gap};
+pub use self::stranded::{Resumption, take_back};
 use crate::access::{Grants, Scope};
 use crate::request::Item;
 use crate::{ItemKey, TableName};
@@ -69,6 +71,9 @@ pub struct FeedPage {
     pub entries: Vec<FeedEntry>,
     /// The position after them, and after the changes that the query leaves out.
     pub next: VersionVector,
+    /// The changes that were [taken out](take_back) of the consumer's position. Each position of the page needs these
+    /// tags, or else the consumer would not learn of their loss.
+    pub stranded: StartTags,
     /// False if the page covers all changes that the region had when the call began.
     pub has_more: bool,
     /// The time by which the region judges deadlines. Only a page of [`OneEntry::PerItem`] that has no more has it.
@@ -163,14 +168,20 @@ impl FeedFilter {
 
     /// Returns true if the consumer gets an entry for `changed`. A drop concerns every key.
     pub fn matches(&self, Changed { table, item, .. }: &Changed) -> bool {
-        let key = item.as_ref().map(|item| item.key.as_str());
+        let Some(item) = item else { return self.covers(table) };
+        let key = item.key.as_str();
+        self.names(table)
+            && key.starts_with(&self.prefix)
+            && self.grants.may_read(table.as_str(), key)
+    }
+
+    /// Returns true if the consumer may get entries of `table`.
+    fn covers(&self, table: &TableName) -> bool {
+        self.names(table) && self.grants.allows_some_key(Scope::Read, table.as_str())
+    }
+
+    fn names(&self, table: &TableName) -> bool {
         self.table.as_ref().is_none_or(|wanted| wanted == table.as_str())
-            && match key {
-                Some(key) => {
-                    key.starts_with(&self.prefix) && self.grants.may_read(table.as_str(), key)
-                }
-                None => self.grants.allows_some_key(Scope::Read, table.as_str()),
-            }
     }
 }
 

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::OwnedSemaphorePermit;
-use tombolo_causality::{TaggedVector, VersionVector};
-use tombolo_replication::feed::{FeedBatch, FeedFilter, Gap, Since};
+use tombolo_causality::{StartTags, TaggedVector, VersionVector};
+use tombolo_replication::feed::{FeedBatch, FeedFilter, Gap, Resumption, Since, take_back};
 use tombolo_replication::read_router::Hop;
 use tombolo_storage::{FeedRead, FeedReader, View};
 
@@ -20,6 +20,17 @@ use crate::status::feed_status::FeedExtent;
 /// The least wait before changes count as lost. The peers' reports of them may be on their way.
 const LOSS_WAIT: Duration = Duration::from_secs(1);
 const RELEASED: &str = "this region no longer has the changes since then";
+const LOST: &str = "it includes changes that no region has any more, or is from another space";
+const STRANDED: &str = "it includes changes that only an unreachable, deposed home has";
+
+/// The reason why a region does not get some changes of a position.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Absence {
+    /// No region has them.
+    Lost,
+    /// Only an unreachable, deposed home may have them.
+    Stranded,
+}
 
 /// A permit for one stream, or for one request that waits for an entry.
 #[derive(Debug)]
@@ -156,37 +167,71 @@ impl<'a> Feed<'a> {
         }
     }
 
-    /// Waits until this region has all changes of `position`. The position has expired if some are lost or
-    /// stranded: its consumer may have seen their writes.
+    /// Waits until this region has all changes of `position` that are not stranded, and then [resumes](Self::resume) it.
     pub async fn reach_position(
         self,
-        TaggedVector { vector: position, tags }: &TaggedVector,
+        position: &TaggedVector,
+        filter: &FeedFilter,
         wait: Duration,
-    ) -> Result<(), RequestError> {
-        let check_tags = || {
-            let view = self.0.data().view();
-            if view.catalog().starts().has_lost(tags, view.vector()) {
-                self.0.metrics.lost_positions.inc();
-                return Err(self.expired("it includes changes that a restore has undone"));
-            }
-            Ok(())
-        };
-        check_tags()?;
-        let is_lost = async |wait| {
-            let mut router = self.0.peers().router(position.clone(), wait, Hop::Forwarded);
-            match self.0.peers().route(&mut router).await {
-                Err(RouteError::Stale) if self.is_foreign(position) => Ok(true),
-                Err(error) if router.last_seqs().is_empty() => Err(error),
-                _ => Ok(!router.last_seqs().is_empty()),
-            }
-        };
-        if is_lost(wait).await? && is_lost(LOSS_WAIT.saturating_sub(wait)).await? {
-            self.0.metrics.lost_positions.inc();
-            return Err(self.expired(
-                "it includes changes that no reachable region has, or is from another space",
-            ));
+    ) -> Result<TaggedVector, RequestError> {
+        self.check_tags(&position.tags, &self.0.data().view())?;
+        let mut absence = self.await_vector(&position.vector, wait).await?;
+        if absence.is_some() {
+            absence = self.await_vector(&position.vector, LOSS_WAIT.saturating_sub(wait)).await?;
         }
-        check_tags()
+        if absence == Some(Absence::Lost) {
+            return Err(self.lost(LOST));
+        }
+        self.resume(position, filter).await
+    }
+
+    /// Returns the position from which a consumer goes on here, with only the tags of its stranded changes. It waits
+    /// for no change. The position has expired if some are lost: its consumer may have seen their writes.
+    pub async fn resume(
+        self,
+        position: &TaggedVector,
+        filter: &FeedFilter,
+    ) -> Result<TaggedVector, RequestError> {
+        let view = self.0.data().view();
+        self.check_tags(&position.tags, &view)?;
+        let resumed = take_back(position, view.vector(), view.catalog().starts());
+        let stranded: VersionVector =
+            resumed.tags.iter().map(|tag| (tag.dot.replica, tag.dot.seq)).collect();
+        if resumed.vector == position.vector && view.vector().descends(&stranded) {
+            return Ok(resumed);
+        }
+        self.0.health().require_links()?;
+        match self.0.peers().resumption(position, filter, &view) {
+            Resumption::GoesOn => drop(view),
+            Resumption::Behind => return Err(RouteError::Stale.into()),
+            Resumption::Expired => return Err(self.lost(STRANDED)),
+        }
+        if self.is_foreign(&stranded) || Box::pin(self.0.peers().has_lost(&resumed.tags)).await {
+            return Err(self.lost(LOST));
+        }
+        Ok(resumed)
+    }
+
+    /// Waits until this region has the changes of `vector`, or can tell why it does not get some of them.
+    async fn await_vector(
+        self,
+        vector: &VersionVector,
+        wait: Duration,
+    ) -> Result<Option<Absence>, RouteError> {
+        let mut router = self.0.peers().router(vector.clone(), wait, Hop::Forwarded);
+        match self.0.peers().route(&mut router).await {
+            Err(RouteError::Stale) if self.is_foreign(vector) => Ok(Some(Absence::Lost)),
+            _ if !router.lost_seqs().is_empty() => Ok(Some(Absence::Lost)),
+            _ if !router.last_seqs().is_empty() => Ok(Some(Absence::Stranded)),
+            found => found.map(|_| None),
+        }
+    }
+
+    fn check_tags(self, tags: &StartTags, view: &View) -> Result<(), RequestError> {
+        if view.catalog().starts().has_lost(tags, view.vector()) {
+            return Err(self.lost("it includes changes that a restore has undone"));
+        }
+        Ok(())
     }
 
     /// Returns true if `position` has a change that this replica never wrote, or one of a region that no member
@@ -225,6 +270,11 @@ impl<'a> Feed<'a> {
             bytes_max: u64::MAX,
         })?;
         batch.map_err(|Gap| self.expired(RELEASED))
+    }
+
+    fn lost(self, cause: &'static str) -> RequestError {
+        self.0.metrics.lost_positions.inc();
+        self.expired(cause)
     }
 
     fn expired(self, cause: &'static str) -> RequestError {

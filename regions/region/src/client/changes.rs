@@ -11,7 +11,7 @@ use std::sync::Arc;
 use tokio::time::{Instant, timeout_at};
 use tombolo_actors::host::pacer::FramePacer;
 use tombolo_actors::{ConsumerPermit, RequestError, RouteError};
-use tombolo_causality::VersionVector;
+use tombolo_causality::{StartTags, TaggedVector, VersionVector};
 use tombolo_protocol::Probe;
 use tombolo_replication::access::Scope;
 use tombolo_replication::feed::{FeedBatch, FeedFilter, FeedPage, FeedQuery, OneEntry, Since};
@@ -35,8 +35,18 @@ pub struct Subscription {
     pub filter: Arc<FeedFilter>,
     /// The first changes.
     pub first: FeedBatch,
+    /// The tags for each position of the stream, as in [`FeedPage::stranded`]. The holder checks them again with
+    /// [`Feed::resume`](tombolo_actors::Feed::resume).
+    pub stranded: StartTags,
     /// The permit to hold until the stream ends.
     pub permit: ConsumerPermit,
+}
+
+/// The start of a page or a stream.
+struct FeedStart {
+    filter: Arc<FeedFilter>,
+    first: FeedBatch,
+    stranded: StartTags,
 }
 
 impl Client<'_> {
@@ -65,7 +75,7 @@ impl Client<'_> {
         let region = self.region;
         let deadline = Instant::now() + query.wait;
         let known = Arc::clone(region.data().view().vector());
-        let (filter, first) = self.begin_feed(query, guarantees).await?;
+        let FeedStart { filter, first, stranded } = self.begin_feed(query, guarantees).await?;
         let limit = query.limit;
         let (batch, _permit) =
             await_entries(region, first, &filter, limit, &known, deadline, wait).await?;
@@ -83,6 +93,7 @@ impl Client<'_> {
         Ok(FeedPage {
             entries,
             next,
+            stranded,
             has_more,
             time_ms: (is_latest && !has_more).then_some(now_ms),
         })
@@ -94,8 +105,8 @@ impl Client<'_> {
         query: &FeedQuery,
         guarantees: Guarantees,
     ) -> Result<Subscription, RequestError> {
-        let (filter, first) = self.begin_feed(query, guarantees).await?;
-        Ok(Subscription { filter, first, permit: self.region.feed().consumer_permit()? })
+        let FeedStart { filter, first, stranded } = self.begin_feed(query, guarantees).await?;
+        Ok(Subscription { filter, first, stranded, permit: self.region.feed().consumer_permit()? })
     }
 
     /// Checks the grant, waits for the position and the guarantees, and reads the first changes.
@@ -103,7 +114,7 @@ impl Client<'_> {
         &mut self,
         query: &FeedQuery,
         guarantees: Guarantees,
-    ) -> Result<(Arc<FeedFilter>, FeedBatch), RequestError> {
+    ) -> Result<FeedStart, RequestError> {
         let grants = self.grants()?.clone();
         let name = query.table.as_deref();
         match name {
@@ -111,10 +122,6 @@ impl Client<'_> {
             None => grants.check_some_table(Scope::Read)?,
         }
         self.check_caught_up()?;
-        if let Since::After(position) = &query.since {
-            self.region.feed().reach_position(position, guarantees.wait).await?;
-        }
-        self.meet_guarantees(name, guarantees).await?;
         let filter = FeedFilter {
             table: query.table.clone(),
             prefix: query.prefix.clone(),
@@ -122,8 +129,17 @@ impl Client<'_> {
             one_entry: query.one_entry,
         };
         let filter = Arc::new(filter);
-        let batch = read_batch(self.region, query.since.clone(), &filter, query.limit).await?;
-        Ok((filter, batch))
+        let (since, stranded) = match &query.since {
+            Since::After(position) => {
+                let TaggedVector { vector, tags } =
+                    self.region.feed().reach_position(position, &filter, guarantees.wait).await?;
+                (Since::After(vector.into()), tags)
+            }
+            since => (since.clone(), StartTags::new()),
+        };
+        self.meet_guarantees(name, guarantees).await?;
+        let first = read_batch(self.region, since, &filter, query.limit).await?;
+        Ok(FeedStart { filter, first, stranded })
     }
 
     /// Waits until this region has what the session and the read level require.

@@ -7,7 +7,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use tokio::time::sleep;
-use tombolo_causality::VersionVector;
+use tombolo_causality::TaggedVector;
 use tombolo_datatypes::Selector;
 use tombolo_protocol::ScanRange;
 use tombolo_replication::Key;
@@ -41,7 +41,8 @@ struct LiveList {
     items: BTreeMap<Key, Item>,
     /// True if the limit may hide further items.
     is_cut: bool,
-    position: VersionVector,
+    /// It has tags only while the list may show stranded writes.
+    position: TaggedVector,
 }
 
 /// The end of a step.
@@ -127,7 +128,7 @@ impl<'a> Watcher<'a> {
         };
         let query = FeedQuery {
             table: Some(self.table.to_owned()),
-            since: Since::After(list.position.clone().into()),
+            since: Since::After(list.position.clone()),
             limit: self.random.pick([2, 100]),
             wait: Duration::from_millis(self.random.pick([0, 100])),
             one_entry: OneEntry::PerItem,
@@ -165,7 +166,7 @@ impl<'a> Watcher<'a> {
             loop {
                 range.limit = PAGE_ITEMS.min(limit - items.len());
                 let page = client.scan(table, &range, Guarantees::default()).await?;
-                let position = first_position.get_or_insert(page.position).clone();
+                let position = first_position.get_or_insert(page.position).clone().into();
                 items.extend(page.items.into_iter().map(|item| (item.id.key.clone(), item)));
                 if page.next.is_none() || items.len() == limit {
                     return Ok(LiveList { items, is_cut: page.next.is_some(), position });
@@ -200,7 +201,7 @@ impl LiveList {
             self.items.pop_last();
             self.is_cut = true;
         }
-        Some(Self { position: page.next, ..self })
+        Some(Self { position: TaggedVector { vector: page.next, tags: page.stranded }, ..self })
     }
 
     /// Returns the key beyond which the limit hides items.

@@ -13,7 +13,7 @@ use actix_web::http::header::{self, HeaderMap, HeaderName, HeaderValue};
 use actix_web::http::{Method, StatusCode};
 use tokio::sync::watch;
 use tombolo_causality::VersionVector;
-use tombolo_protocol::{DecodeError, decode_tagged};
+use tombolo_protocol::{DecodeError, decode_feed_position};
 use tombolo_region::{Client, FeedSelection, SubmitError};
 use tombolo_replication::feed::{FeedFilter, FeedPage, FeedQuery, OneEntry, Since};
 
@@ -113,7 +113,7 @@ fn query(request: &ApiRequest<'_>, is_stream: bool, wait: Duration) -> Result<Fe
 }
 
 fn since(text: &str) -> Result<Since, DecodeError> {
-    if text == "now" { Ok(Since::Now) } else { decode_tagged(text).map(Since::After) }
+    if text == "now" { Ok(Since::Now) } else { decode_feed_position(text).map(Since::After) }
 }
 
 fn page_json(cx: &ApiContext, page: &FeedPage) -> Result<JsonBody, Problem> {
@@ -124,7 +124,7 @@ fn page_json(cx: &ApiContext, page: &FeedPage) -> Result<JsonBody, Problem> {
         if nth > 0 {
             body.push(b',');
         }
-        entry_json::begin(&mut body, &versions.encode(&entry.position)?);
+        entry_json::begin(&mut body, &versions.encode_position(&entry.position, &page.stranded)?);
         let subject = match &entry.item {
             Some(item) if entry.is_unmatched => Subject::Unmatched(item),
             Some(item) => Subject::Item(item),
@@ -132,7 +132,7 @@ fn page_json(cx: &ApiContext, page: &FeedPage) -> Result<JsonBody, Problem> {
         };
         entry_json::finish(&mut body, &cx.region, &entry.table, entry.written, subject)?;
     }
-    let next = versions.encode(&page.next)?;
+    let next = versions.encode_position(&page.next, &page.stranded)?;
     let more = if page.has_more { ",\"more\":true" } else { "" };
     body.extend_from_slice(format!("],\"next\":\"{next}\"{more}").as_bytes());
     if let Some(time_ms) = page.time_ms {

@@ -2,8 +2,8 @@
 //!
 //! Make the encoder after the read or the write, so that it knows each of those starts.
 
-use tombolo_causality::VersionVector;
-use tombolo_protocol::{EncodeError, encode_tagged, encode_version};
+use tombolo_causality::{StartTags, VersionVector};
+use tombolo_protocol::{EncodeError, encode_feed_position, encode_tagged, encode_version};
 use tombolo_region::{ClientContext, Region};
 use tombolo_replication::StartRecords;
 
@@ -35,6 +35,18 @@ impl VersionEncoder {
         } else {
             encode_tagged(vector, &self.0.tags(vector))
         }
+    }
+
+    /// Encodes a position of the feed. It keeps those of the `stranded` changes that it has not passed, or that are lost.
+    pub(crate) fn encode_position(
+        &self,
+        position: &VersionVector,
+        stranded: &StartTags,
+    ) -> Result<String, EncodeError> {
+        if stranded.is_empty() {
+            return self.encode(position);
+        }
+        encode_feed_position(position, &self.0.retag(position, stranded, position))
     }
 }
 

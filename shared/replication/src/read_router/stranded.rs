@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_causality::{CollectFew as _, Dot, ReplicaId};
+use tombolo_causality::{CollectFew as _, Dot, RegionId, ReplicaId};
 
 use super::{ReadRouter, RoutingContext};
-use crate::Catalog;
+use crate::{Catalog, Reign};
 
 impl ReadRouter {
     /// Drops stranded changes from the requirement. Returns true if there were any.
@@ -30,19 +30,22 @@ impl RoutingContext<'_> {
         if region == self.own.region || reachable().any(|peer| peer.region == region) {
             return None;
         }
+        let reigns = catalog.iter().map(|table| &table.reign);
+        let deposing = reigns.filter(|reign| self.is_deposed_by(region, reign, catalog));
+        let accepted = deposing.map(|reign| reign.accepted_from(replica)).max()?;
+        let held = reachable().map(|peer| peer.vector.get(&replica));
+        Some(held.fold(accepted.max(self.visible.get(&replica)), u64::max))
+    }
+
+    /// Returns true if the table of `reign` has failed over from `region`, which has not returned to it.
+    pub(crate) fn is_deposed_by(&self, region: RegionId, reign: &Reign, catalog: &Catalog) -> bool {
         // A table that gives up its home forgets who is deposed. A fence that the region has not seen still tells.
         let has_seen = |fence: Dot| {
             let mut peers = self.peers.iter();
             catalog.horizon().contains(&fence)
                 || peers.any(|peer| peer.region == region && peer.vector.contains(&fence))
         };
-        let reigns = catalog.iter().map(|table| &table.reign);
-        let deposing = reigns.filter(|reign| {
-            reign.has_deposed_home(region) || reign.fences_of(region).any(|fence| !has_seen(fence))
-        });
-        let accepted = deposing.map(|reign| reign.accepted_from(replica)).max()?;
-        let held = reachable().map(|peer| peer.vector.get(&replica));
-        Some(held.fold(accepted.max(self.visible.get(&replica)), u64::max))
+        reign.has_deposed_home(region) || reign.fences_of(region).any(|fence| !has_seen(fence))
     }
 }
 
@@ -55,7 +58,7 @@ mod tests {
     use super::*;
     use crate::fixtures::{founding, region, replica, replica_id, upto, vector};
     use crate::read_router::{Hop, ReadCandidate};
-    use crate::reign::{Reign, ReignEnd};
+    use crate::reign::ReignEnd;
     use crate::{Consistency, Strategy, TableDefinition, TableId, TableName, TableShape};
 
     /// One table was at home in `a`, until the change 1 of `b` fenced it. The next home had its changes up to 5.

@@ -7,9 +7,11 @@ use core::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::time::Instant;
-use tombolo_causality::{ReplicaId, StartTag, StartTags, VersionVector};
+use tombolo_causality::{ReplicaId, StartTag, StartTags, TaggedVector, VersionVector};
 use tombolo_protocol::Probe;
+use tombolo_replication::feed::{FeedFilter, Resumption};
 use tombolo_replication::read_router::{Hop, ReadRouter, Report};
+use tombolo_storage::View;
 
 use super::Peers;
 
@@ -27,13 +29,28 @@ impl Peers<'_> {
         }
         let doubtful = tags.iter().filter(|tag| self.is_doubtful(*tag));
         let doubtful: VersionVector = doubtful.map(|tag| (tag.dot.replica, tag.dot.seq)).collect();
-        if doubtful.is_empty() {
+        if doubtful.is_empty() || self.0.health().is_follower() {
             return false;
         }
         let mut router = self.router(doubtful, Duration::ZERO, Hop::Forwarded);
+        // Routing would drop the changes of a removed home as stranded, and not find them lost.
+        if self.drop_lost(&mut router, &self.0.data().view()) {
+            return true;
+        }
         // A refusal leaves the question open, and the token keeps its tags for the next request.
         self.route(&mut router).await.ok();
         !router.lost_seqs().is_empty() || is_lost_by_records()
+    }
+
+    /// Judges a position of the feed of which `view` lacks changes.
+    pub(crate) fn resumption(
+        self,
+        position: &TaggedVector,
+        filter: &FeedFilter,
+        view: &View,
+    ) -> Resumption {
+        let members = self.0.cluster().members();
+        Resumption::of(position, filter, &self.routing_context(view, &members), view.catalog())
     }
 
     /// Returns true if the tagged change is missing here, and its start is not the one that a peer is known to run.

@@ -24,12 +24,17 @@ pub(super) struct SharedBatch {
 #[derive(Debug)]
 pub(super) struct SharedChange {
     pub(super) written: WriteId,
-    /// The position before the change.
-    pub(super) position: VersionVector,
-    /// The positions before and after the change, as text.
-    pub(super) before: String,
-    pub(super) after: String,
+    /// The positions before and after the change.
+    pub(super) before: SharedPosition,
+    pub(super) after: SharedPosition,
     pub(super) entries: Vec<SharedEntry>,
+}
+
+#[derive(Debug)]
+pub(super) struct SharedPosition {
+    pub(super) vector: VersionVector,
+    /// Its text for the streams without stranded changes.
+    pub(super) text: String,
 }
 
 impl SharedBatch {
@@ -64,7 +69,7 @@ impl SharedBatch {
             if wanted.is_empty() || builder.position().contains(&change.written.dot) {
                 continue;
             }
-            builder.skip_to(&change.position);
+            builder.skip_to(&change.before.vector);
             if !builder.push(change.written, wanted) {
                 return false;
             }
@@ -81,15 +86,15 @@ impl SharedBatch {
 
 impl SharedChange {
     fn new(change: FeedChange, versions: &VersionEncoder) -> Result<Self, Problem> {
-        let before = versions.encode(&change.before)?;
-        let after = versions.encode(&change.after())?;
-        let entries = change.changed.into_iter().map(SharedEntry::new);
-        Ok(Self {
-            written: change.written,
-            position: change.before,
-            before,
-            after,
-            entries: entries.collect(),
-        })
+        let after = SharedPosition::new(change.after(), versions)?;
+        let before = SharedPosition::new(change.before, versions)?;
+        let entries = change.changed.into_iter().map(SharedEntry::new).collect();
+        Ok(Self { written: change.written, before, after, entries })
+    }
+}
+
+impl SharedPosition {
+    fn new(vector: VersionVector, versions: &VersionEncoder) -> Result<Self, Problem> {
+        Ok(Self { text: versions.encode(&vector)?, vector })
     }
 }

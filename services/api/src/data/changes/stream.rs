@@ -18,7 +18,7 @@ use futures_util::stream;
 use tokio::sync::watch;
 use tokio::task::yield_now;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
-use tombolo_causality::VersionVector;
+use tombolo_causality::{StartTags, TaggedVector, VersionVector};
 use tombolo_region::{
     ConsumerPermit, FeedSelection, Region, SubmitError, Subscription, find_table,
 };
@@ -36,7 +36,7 @@ use crate::request::guard::set_farewell;
 const CHUNK_BYTES: usize = 32 << 10;
 /// The longest silence of a stream.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
-/// The interval at which an idle stream checks its table.
+/// The interval at which an idle stream checks its table, and any stream its stranded changes.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) struct EventStream {
@@ -46,6 +46,9 @@ pub(super) struct EventStream {
     tail: TailReader,
     /// The position before `sending`.
     position: VersionVector,
+    /// The changes that were taken out of the consumer's position, and the time of their last check.
+    stranded: StartTags,
+    stranded_checked_at: Instant,
     /// The shared batches up to here repeat no item that gets only one entry.
     distinct_until: VersionVector,
     sending: Option<Sending>,
@@ -69,7 +72,7 @@ struct Sending {
 impl EventStream {
     pub(super) async fn open(
         region: Region,
-        Subscription { filter, first, permit }: Subscription,
+        Subscription { filter, first, stranded, permit }: Subscription,
         mut selection: Option<FeedSelection>,
         streams: &FeedStreams,
     ) -> Result<Self, Problem> {
@@ -89,6 +92,8 @@ impl EventStream {
             filter,
             selection,
             position: first.start.clone(),
+            stranded,
+            stranded_checked_at: Instant::now(),
             distinct_until: VersionVector::new(),
             sending: Some(Sending::new(first, false)),
             large: None,
@@ -134,6 +139,9 @@ impl EventStream {
             if let Some(sending) = self.sending.take() {
                 self.send(sending).await?;
                 continue;
+            }
+            if !self.stranded.is_empty() && self.stranded_checked_at.elapsed() >= CHECK_INTERVAL {
+                Box::pin(self.check_stranded()).await?;
             }
             let next = self.tail.recent.borrow_and_update().after(&self.position);
             match next {
@@ -194,6 +202,14 @@ impl EventStream {
         Ok(())
     }
 
+    /// Forgets the stranded changes that the stream has passed again. Fails once its position has expired.
+    async fn check_stranded(&mut self) -> Result<(), Problem> {
+        let position = TaggedVector { vector: self.position.clone(), tags: self.stranded.clone() };
+        self.stranded = self.region.feed().resume(&position, &self.filter).await?.tags;
+        self.stranded_checked_at = Instant::now();
+        Ok(())
+    }
+
     /// Waits for the tail's next batch, or for the next check.
     async fn wait(&mut self) -> Result<(), Problem> {
         tokio::select! {
@@ -230,11 +246,14 @@ impl EventStream {
             let position = if wanted.next().is_some() { &change.before } else { &change.after };
             let cache = Some(&self.tail.cache).filter(|_| sending.is_shared);
             match entry.render(&self.region, cache, self.selection.as_mut()).await {
-                Ok(Some(rendered)) => self.add_event(position, rendered),
+                Ok(Some(rendered)) if self.stranded.is_empty() => {
+                    self.add_event(&position.text, rendered);
+                }
+                Ok(Some(rendered)) => self.add_event(&self.encode(&position.vector)?, rendered),
                 Ok(None) => {}
                 Err(problem) => {
                     // The consumer's next request begins with this change.
-                    self.position.join(&change.position);
+                    self.position.join(&change.before.vector);
                     self.add_keep_alive()?;
                     return Err(problem);
                 }
@@ -267,9 +286,13 @@ impl EventStream {
 
     /// Adds a comment with the position, which also advances past the changes that the filter leaves out.
     fn add_keep_alive(&mut self) -> Result<(), Problem> {
-        let position = VersionEncoder::local(&self.region).encode(&self.position)?;
+        let position = self.encode(&self.position)?;
         self.chunk.extend_from_slice(format!(": keep-alive\nid: {position}\n\n").as_bytes());
         Ok(())
+    }
+
+    fn encode(&self, position: &VersionVector) -> Result<String, Problem> {
+        Ok(VersionEncoder::local(&self.region).encode_position(position, &self.stranded)?)
     }
 }
 

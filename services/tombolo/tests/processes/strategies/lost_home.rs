@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use super::failover::move_home;
-use super::{assert_refused, isolate, put, wait_serving};
-use crate::support::{FeedConsumer, LocalCluster, home_at, item};
+use super::{assert_refused, isolate, put, reconnect, wait_serving};
+use crate::support::{FeedConsumer, FeedEvents, LocalCluster, eventually, home_at, item};
 
 #[test]
 fn nothing_that_a_client_holds_waits_for_a_deposed_home() {
@@ -43,4 +43,39 @@ fn nothing_that_a_client_holds_waits_for_a_deposed_home() {
         assert_eq!((read.status, read.header("tombolo-session-lost")), (200, None));
         assert_refused(&region.call("GET", &feed, None), 410, "position_expired", "not_applied");
     }
+}
+
+#[test]
+fn a_consumer_keeps_its_copy_when_another_table_fails_over() {
+    let cluster = LocalCluster::start();
+    let [a, b, c] = cluster.all();
+    a.define_with("orders", "register", &home_at("a", "semi_sync"));
+    a.define_as("names", &json!({"type": "register", "resolver": "first_write_wins"}));
+    wait_serving(a, "orders");
+    put(a, "names", "shipped?w=3", &[], 0).expect(201);
+    let mut consumer = FeedConsumer::from_now(a);
+    isolate(&cluster, "a");
+    put(a, "names", "alone", &[], 1).expect(201);
+    put(a, "names", "both", &[], 1).expect(201);
+    consumer.catch_up(a, "table=names");
+    move_home(c, "orders", &json!({"region": "b", "kind": "unplanned"})).expect(200);
+    wait_serving(c, "orders");
+    put(b, "names", "both?w=2", &[], 2).expect(201);
+
+    let mut events = FeedEvents::open(c, &format!("table=names&since={}", consumer.position), "");
+    assert_eq!(events.keys(1), ["both"]);
+    assert_eq!(consumer.catch_up(b, "table=names"), ["names/both"]);
+    assert_eq!(json!(consumer.items), json!({"names/alone": 1, "names/both": 2}));
+    // Both positions remember the stranded changes.
+    for position in [&consumer.position, &events.id] {
+        let orders = b.call("GET", &format!("/v1/changes?table=orders&since={position}"), None);
+        assert_refused(&orders, 410, "position_expired", "not_applied");
+    }
+
+    reconnect(&cluster, "a");
+    assert_eq!(events.keys(2), ["alone", "both"]);
+    eventually("the first write is in the copy again", || {
+        consumer.catch_up(b, "table=names");
+        json!(consumer.items) == json!({"names/alone": 1, "names/both": 1})
+    });
 }

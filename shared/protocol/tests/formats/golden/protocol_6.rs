@@ -1,10 +1,12 @@
 //! These fixtures cover the formats of protocol 6: start records, the tokens with their ids, and losses.
 
-use tombolo_causality::{Dot, Session, StartId, StartTags, TaggedVector, VersionVector};
+use tombolo_causality::{
+    Dot, Incarnation, ReplicaId, Session, StartId, StartTag, StartTags, TaggedVector, VersionVector,
+};
 use tombolo_protocol::{
     ForwardedRequest, ForwardedResponse, ItemRequest, ItemResponse, SessionKey, decode_catalog,
-    decode_change, decode_session, decode_tagged, encode_catalog, encode_session, encode_tagged,
-    encode_version, seal,
+    decode_change, decode_feed_position, decode_session, decode_tagged, encode_catalog,
+    encode_feed_position, encode_session, encode_tagged, encode_version, seal,
 };
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::Guarantees;
@@ -15,7 +17,7 @@ use tombolo_replication::{
 use super::changes::{change, us, vector};
 use super::golden;
 
-pub(crate) const NAMES: [&str; 8] = [
+pub(crate) const NAMES: [&str; 9] = [
     "change-start",
     "catalog-with-starts",
     "version-with-ids",
@@ -24,6 +26,7 @@ pub(crate) const NAMES: [&str; 8] = [
     "item-response-with-starts",
     "change-loss",
     "catalog-with-losses",
+    "position-with-stranded",
 ];
 
 fn record() -> StartRecord {
@@ -98,6 +101,22 @@ fn tokens_with_ids_keep_their_bytes() {
     let key = SessionKey::derive("prod", "secret");
     let token = encode_session(&key, &session(), VersionVector::new).unwrap();
     assert_eq!(decode_session(&key, &golden(NAMES[3], token.text.as_bytes())), Ok(session()));
+}
+
+#[test]
+fn a_position_with_stranded_changes_keeps_its_bytes_and_is_no_version() {
+    let mut position = version();
+    let plain = encode_feed_position(&position.vector, &position.tags).unwrap();
+    assert_eq!(decode_tagged(&plain), Ok(version()));
+    assert_eq!(decode_feed_position(&plain), Ok(version()));
+
+    let unknown = ReplicaId { incarnation: Incarnation(u64::MAX), ..us() };
+    position.tags.add(StartTag { dot: Dot::new(us(), 302), start: Some(record().id) });
+    position.tags.add(StartTag { dot: Dot::new(unknown, 2), start: None });
+    let text = encode_feed_position(&position.vector, &position.tags).unwrap();
+    golden(NAMES[8], text.as_bytes());
+    assert_eq!(decode_feed_position(&text), Ok(position));
+    assert!(decode_tagged(&text).is_err());
 }
 
 #[test]

@@ -214,7 +214,7 @@ error_codes! {
         meaning: "The feed's position is damaged."
         remedy: "Send `next`, or a scan's `position`, unchanged."
     PositionExpired("position_expired", 410, NotApplied, Final, "The changes since that position are no longer kept")
-        meaning: "This region no longer has all changes since the position, or the position includes changes that were lost or stranded."
+        meaning: "This region no longer has all changes since the position, or the position includes changes that were lost, or that a failover of one of its tables has stranded."
         remedy: "Scan again, and follow the feed from the first page's `position`."
 
     ["Consistency"]
