@@ -15,6 +15,7 @@ mod declarations;
 mod deeds;
 mod devices;
 mod editors;
+mod failovers;
 mod leases;
 mod lost_home;
 mod profiles;
@@ -45,6 +46,7 @@ use self::carts::Carts;
 use self::consumer::Consumer;
 use self::devices::Devices;
 use self::editors::Editors;
+use self::failovers::Failovers;
 use self::retries::Retries;
 use self::stock::Shop;
 use self::watcher::Watcher;
@@ -76,6 +78,9 @@ impl Application<'_> {
         }
         if plan.has_retries {
             return Retries::run_and_check(self).await;
+        }
+        if plan.has_failovers {
+            return Box::pin(Failovers::run_and_check(self)).await;
         }
         if plan.has_only_redis {
             return self.run_redis_clients().await;

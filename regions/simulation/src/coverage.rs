@@ -215,6 +215,12 @@ counted! {
         DoubledAcrossFailover => "key counted by two homes",
         DoubleReported => "double reported with its item and amount",
         DoubleExcepted => "double hidden by a state transfer",
+        RedisHomeReplaced => "Redis home replaced under load",
+        RedisWaitedOut => "Redis pipeline answered across a failover",
+        RedisLeftUncertain => "Redis pipeline left uncertain where a fault excuses it",
+        PositionTakenBack => "consumer went on with unshipped changes of a deposed home",
+        ServedAroundCut => "calls served by a home behind a cut link",
+        ClaimedAroundCut => "claim granted by a leader behind a cut link",
         HotImageBack => "image of a running region put back",
         ColdImageBack => "image of a stopped region put back",
         AllPutBack => "all regions of a cluster put back",
@@ -252,7 +258,8 @@ impl PathKind {
     }
 
     /// Returns true if only the worlds of [`crate::WorldPlan::application`], [`crate::WorldPlan::stock`],
-    /// [`crate::WorldPlan::devices`], [`crate::WorldPlan::retries`] or [`crate::WorldPlan::snapshots`] take this path.
+    /// [`crate::WorldPlan::devices`], [`crate::WorldPlan::retries`], [`crate::WorldPlan::failovers`] or
+    /// [`crate::WorldPlan::snapshots`] take this path.
     pub fn is_application_only(self) -> bool {
         (Self::Transferred..Self::HomeMoved).contains(&self)
     }

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{Notify, oneshot};
+use tokio::time::Instant;
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_region::{
     ForkRecoveryError, MemberError, PeerVerification, Rewritten, StartError, VerifyError, Witness,
 };
 use tombolo_replication::ItemKey;
 
-use crate::coverage::PathKind;
+use crate::coverage::{FaultKind, PathKind};
 use crate::disk::SimulatedDisk;
 use crate::invariant::Violation;
 use crate::network::RegionIndex;
@@ -25,6 +26,20 @@ pub(crate) struct ProcessId {
     /// The number of this process among those of its region.
     pub(crate) generation: u64,
 }
+
+/// A fault that a workload asks for.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DirectedFault {
+    pub(crate) kind: FaultKind,
+    pub(crate) region: RegionIndex,
+    /// The other end of a link, or else `region`.
+    pub(crate) peer: RegionIndex,
+    /// The end of a pause. Other faults last until the workload ends them.
+    pub(crate) end: Instant,
+}
+
+/// The home of each table that has one.
+pub(crate) type Homes = BTreeMap<String, RegionIndex>;
 
 #[derive(Debug)]
 pub(crate) enum ObservedEvent {
@@ -54,6 +69,12 @@ pub(crate) enum ObservedEvent {
     CutOffDue(RegionIndex),
     /// The application wants that region to go down.
     LossDue(RegionIndex),
+    /// The workload of failovers wants this fault.
+    FaultDue(DirectedFault),
+    /// That workload wants its fault to end.
+    MendDue,
+    /// That workload asks for the homes of a cluster that has recovered, or for what the cluster lacks.
+    HomesDue(oneshot::Sender<Result<Homes, String>>),
     /// The strategies workload ended with this verdict.
     WorkloadEnded(Result<(), Violation>),
     /// A client receives a reply.

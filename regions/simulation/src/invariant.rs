@@ -57,6 +57,8 @@ pub enum Invariant {
     Recorded,
     /// After healing every table serves in every region.
     Available,
+    /// A failover or a cut link fails no call in a healthy region, and a cut link moves no home.
+    Uninterrupted,
     /// A majority agrees, and so does a promoted survivor. The others follow when they return.
     Majority,
     /// A region keeps running as long as its disk works.
@@ -93,6 +95,7 @@ impl Invariant {
             Self::Told => "a token is refused if it saw a lost write, and only then",
             Self::Recorded => "every noticeable loss is on record, and none is invented",
             Self::Available => "every table serves after the faults end",
+            Self::Uninterrupted => "one fault only delays the clients of healthy regions",
             Self::Majority => "a majority can decide, and so can a promoted survivor",
             Self::Alive => "a region keeps running as long as its disk works",
         }

@@ -23,6 +23,10 @@ pub enum Mutant {
     CombinedReplyDropped,
     /// Versions, sessions and positions lose their start ids on the way to the region.
     StartIdsIgnored,
+    /// A forwarded Redis pipeline loses its idempotency key, so a resend runs it again.
+    ResendKeyIgnored,
+    /// A position of the feed is never taken back, so it skips the changes that a deposed home ships later.
+    StrandedChangesSkipped,
 }
 
 impl Mutant {
@@ -35,6 +39,8 @@ impl Mutant {
         Self::HolderUnchecked,
         Self::CombinedReplyDropped,
         Self::StartIdsIgnored,
+        Self::ResendKeyIgnored,
+        Self::StrandedChangesSkipped,
     ];
 
     /// Returns the name of the scenario that shows it.
@@ -47,6 +53,7 @@ impl Mutant {
             Self::HolderUnchecked => "a frozen holder",
             Self::CombinedReplyDropped => "Redis clients whose home is cut off",
             Self::StartIdsIgnored => "a move to a copy and back",
+            Self::ResendKeyIgnored | Self::StrandedChangesSkipped => "failovers under load",
         }
     }
 
@@ -60,6 +67,8 @@ impl Mutant {
             Self::HolderUnchecked => "holder not checked",
             Self::CombinedReplyDropped => "combined reply dropped",
             Self::StartIdsIgnored => "start ids ignored",
+            Self::ResendKeyIgnored => "key of a resend ignored",
+            Self::StrandedChangesSkipped => "stranded changes skipped",
         }
     }
 }

@@ -1,6 +1,7 @@
 //! A plan derives a world's size, faults and region settings from a seed.
 
 mod databases;
+mod failovers;
 mod retries;
 mod snapshots;
 mod stock;
@@ -91,6 +92,8 @@ pub struct WorldPlan {
     pub(crate) has_only_redis: bool,
     /// True if clients that retry keyed increments take the application's place.
     pub(crate) has_retries: bool,
+    /// True if the workload of failovers takes the application's place, and injects the faults.
+    pub(crate) has_failovers: bool,
     /// True if some regions keep their storage in databases.
     pub(crate) has_databases: bool,
     /// True if the world puts images back, and checks only its clients' tokens.
@@ -200,6 +203,7 @@ impl WorldPlan {
             has_caches: false,
             has_only_redis: false,
             has_retries: false,
+            has_failovers: false,
             has_databases: false,
             has_snapshots: false,
             has_tiny_thresholds: false,

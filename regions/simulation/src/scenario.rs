@@ -8,6 +8,7 @@ mod application;
 mod cluster;
 mod databases;
 mod disks;
+mod failovers;
 mod large_items;
 mod links;
 mod retries;
@@ -44,7 +45,7 @@ impl Scenario {
         [disks::ALL, links::ALL, transfers::ALL, cluster::ALL, snapshots::ALL]
             .into_iter()
             .chain(workloads)
-            .chain([retries::ALL])
+            .chain([retries::ALL, failovers::ALL])
             .flatten()
     }
 

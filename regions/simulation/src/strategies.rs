@@ -130,6 +130,11 @@ impl StrategiesWorkload {
         self.wire.now_us() >= self.plan.run_ms * 1_000
     }
 
+    /// Returns the time since the world began, as in its event log.
+    pub(crate) fn now_ms(&self) -> u64 {
+        self.wire.now_us() / 1_000
+    }
+
     pub(crate) fn next_number(&self) -> u64 {
         self.numbers.replace(self.numbers.get() + 1)
     }

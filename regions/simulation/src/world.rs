@@ -7,6 +7,7 @@ mod copies;
 mod databases;
 mod director;
 mod duplicates;
+mod failovers;
 mod faults;
 mod forks;
 mod impostor;

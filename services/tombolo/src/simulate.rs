@@ -80,6 +80,8 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
             WorldPlan::snapshots(seed)
         } else if arguments.retries {
             WorldPlan::retries(seed)
+        } else if arguments.failovers {
+            WorldPlan::failovers(seed)
         } else if arguments.strategies {
             WorldPlan::occasional_outage(seed).unwrap_or_else(|| WorldPlan::strategies(seed))
         } else {
@@ -278,6 +280,8 @@ fn explain(arguments: &Simulate, plan: &WorldPlan, failed: &FailedWorld) -> io::
         format!("--snapshots --run-ms {}", smallest.run_ms)
     } else if arguments.retries {
         format!("--retries --run-ms {}", smallest.run_ms)
+    } else if arguments.failovers {
+        format!("--failovers --run-ms {}", smallest.run_ms)
     } else if arguments.strategies {
         format!("--strategies --run-ms {}", smallest.run_ms)
     } else {

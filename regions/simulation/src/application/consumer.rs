@@ -1,13 +1,14 @@
 //! A consumer keeps a copy of the tables from the change feed, and turns to another region for each call.
 
+use core::slice;
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use tokio::time::sleep;
-use tombolo_causality::VersionVector;
+use tokio::time::{Instant, sleep};
+use tombolo_causality::{TaggedVector, VersionVector};
 use tombolo_protocol::ScanRange;
 use tombolo_replication::ItemKey;
-use tombolo_replication::feed::{FeedQuery, OneEntry, Since};
+use tombolo_replication::feed::{FeedPage, FeedQuery, OneEntry, Since};
 use tombolo_replication::request::{ErrorCode, Guarantees, Item};
 
 use super::bank::{ACCOUNTS, SAVINGS};
@@ -16,9 +17,13 @@ use super::{Application, values};
 use crate::Random;
 use crate::coverage::PathKind;
 use crate::invariant::{Invariant, Violation};
+use crate::mutant::Mutant;
 use crate::network::RegionIndex;
 
 const TABLES: [&str; 4] = [ACCOUNTS, SAVINGS, PROFILES, LOGINS];
+
+/// The most items of a table. A scan reads one page.
+pub(super) const SCANNED_ITEMS_MAX: usize = 100;
 
 /// The values of the items that do not expire. The feed does not report expiry.
 type Items = BTreeMap<ItemKey, Vec<serde_json::Value>>;
@@ -26,20 +31,44 @@ type Items = BTreeMap<ItemKey, Vec<serde_json::Value>>;
 pub(super) struct Consumer<'a> {
     application: Application<'a>,
     random: Random,
+    /// The tables that it copies. With several, it reads the feed of all tables.
+    tables: &'static [&'static str],
     items: Items,
     /// `None` while it must scan.
-    position: Option<VersionVector>,
+    position: Option<TaggedVector>,
+    /// The time from which a fault excuses an expired position, if any does.
+    pub(super) may_expire_from: Option<Instant>,
 }
 
 impl<'a> Consumer<'a> {
     pub(super) fn new(application: Application<'a>, seed: u64) -> Self {
-        Self { application, random: Random::new(seed), items: Items::new(), position: None }
+        Self {
+            application,
+            random: Random::new(seed),
+            tables: &TABLES,
+            items: Items::new(),
+            position: None,
+            may_expire_from: Some(Instant::now()),
+        }
+    }
+
+    /// Returns a consumer of one table's feed, whose position must not expire.
+    pub(super) fn of_table(
+        application: Application<'a>,
+        table: &'static &'static str,
+        seed: u64,
+    ) -> Self {
+        Self {
+            tables: slice::from_ref(table),
+            may_expire_from: None,
+            ..Self::new(application, seed)
+        }
     }
 
     /// Follows the feed until the world heals.
     pub(super) async fn follow(&mut self) -> Result<(), Violation> {
         while !self.application.0.is_healed() {
-            self.advance().await;
+            self.advance().await?;
             sleep(Duration::from_millis(1 + self.random.below(200))).await;
         }
         Ok(())
@@ -50,9 +79,9 @@ impl<'a> Consumer<'a> {
         let workload = self.application.0;
         for region in self.application.living_regions() {
             let items = loop {
-                while self.advance().await {}
+                while self.advance().await? {}
                 match self.scan(region).await {
-                    Some((items, position)) if self.position.as_ref() == Some(&position) => {
+                    Some((items, position)) if self.is_at(&position) => {
                         break items;
                     }
                     _ => workload.wait_to_retry("of the consumer", region).await?,
@@ -67,16 +96,27 @@ impl<'a> Consumer<'a> {
         Ok(())
     }
 
+    fn is_at(&self, position: &VersionVector) -> bool {
+        self.position.as_ref().is_some_and(|own| own.vector == *position)
+    }
+
     /// Makes one call to any region. Returns true if the position has moved.
-    async fn advance(&mut self) -> bool {
+    async fn advance(&mut self) -> Result<bool, Violation> {
         let region = self.random.index(self.application.0.plan.regions);
+        self.advance_in(region).await
+    }
+
+    /// Makes one call to `region`. Returns true if the position has moved.
+    pub(super) async fn advance_in(&mut self, region: RegionIndex) -> Result<bool, Violation> {
+        let workload = self.application.0;
         let Some(since) = self.position.clone() else {
-            let Some((items, position)) = self.scan(region).await else { return false };
-            (self.items, self.position) = (items, Some(position));
-            return true;
+            let Some((items, position)) = self.scan(region).await else { return Ok(false) };
+            (self.items, self.position) = (items, Some(position.into()));
+            return Ok(true);
         };
         let query = FeedQuery {
-            since: Since::After(since.clone().into()),
+            table: if let [table] = self.tables { Some((*table).to_owned()) } else { None },
+            since: Since::After(since.clone()),
             limit: self.random.pick([1, 4, 100]),
             wait: Duration::from_millis(self.random.pick([0, 100])),
             one_entry: self.random.pick([OneEntry::PerText, OneEntry::PerItem]),
@@ -86,35 +126,59 @@ impl<'a> Consumer<'a> {
             .application
             .call(region, async move |client| client.changes(&query, Guarantees::default()).await);
         match read.await {
-            Some(Ok(mut page)) => {
-                // A consumer may stop after any entry, also within a transaction.
-                if page.entries.len() > 1 && self.random.one_in(3) {
-                    page.entries.truncate(1 + self.random.index(page.entries.len()));
-                    page.next = page.entries[page.entries.len() - 1].position.clone();
-                }
-                let entries =
-                    page.entries.into_iter().filter(|it| TABLES.contains(&it.table.as_str()));
-                for item in entries.filter_map(|entry| entry.item) {
-                    keep(&mut self.items, &item);
-                    self.application.0.record_path(PathKind::ChangeConsumed);
-                }
-                self.position.insert(page.next) != &since
+            Some(Ok(page)) => {
+                self.consume(page, &since.vector);
+                Ok(!self.is_at(&since.vector))
             }
             Some(Err(failure)) if failure.code == ErrorCode::PositionExpired => {
-                self.application.0.record_path(PathKind::PositionExpired);
+                if self.may_expire_from.is_none_or(|from| Instant::now() < from) {
+                    return Err(Invariant::Uninterrupted.violated(format!(
+                        "at {} ms, {} answers the feed of {:?} after {since:?} with 410: {}",
+                        workload.now_ms(),
+                        workload.names[region],
+                        self.tables,
+                        failure.detail
+                    )));
+                }
+                workload.record_path(PathKind::PositionExpired);
                 self.position = None;
-                true
+                Ok(true)
             }
-            _ => false,
+            _ => Ok(false),
         }
+    }
+
+    /// Applies the page that follows `since`, or its first entries.
+    fn consume(&mut self, mut page: FeedPage, since: &VersionVector) {
+        let workload = self.application.0;
+        if !page.next.descends(since) {
+            workload.log(format!("a position is taken back from {since:?} to {:?}", page.next));
+            workload.record_path(PathKind::PositionTakenBack);
+        }
+        // A consumer may stop after any entry, also within a transaction.
+        if page.entries.len() > 1 && self.random.one_in(3) {
+            page.entries.truncate(1 + self.random.index(page.entries.len()));
+            page.next = page.entries[page.entries.len() - 1].position.clone();
+        }
+        let entries =
+            page.entries.into_iter().filter(|it| self.tables.contains(&it.table.as_str()));
+        for item in entries.filter_map(|entry| entry.item) {
+            keep(&mut self.items, &item);
+            workload.record_path(PathKind::ChangeConsumed);
+        }
+        if workload.plan.mutant == Some(Mutant::StrandedChangesSkipped) {
+            page.next.join(since);
+        }
+        self.position = Some(page.next.into());
     }
 
     /// Scans all tables, and returns them with the position of the first page.
     async fn scan(&self, region: RegionIndex) -> Option<(Items, VersionVector)> {
+        let tables = self.tables;
         let scanned = self.application.call(region, async move |client| {
-            let range = ScanRange { limit: 100, ..ScanRange::default() };
+            let range = ScanRange { limit: SCANNED_ITEMS_MAX, ..ScanRange::default() };
             let mut pages = Vec::new();
-            for table in TABLES {
+            for table in tables {
                 pages.push(client.scan(table, &range, Guarantees::default()).await?);
             }
             Ok(pages)

@@ -7,6 +7,7 @@
 mod appends;
 mod blocks;
 mod cache;
+mod queues;
 mod removals;
 mod streams;
 
@@ -23,6 +24,7 @@ use tombolo_resp::Reply;
 
 use self::appends::Appends;
 use self::blocks::Blocks;
+pub(super) use self::queues::{Errors, QueueClient};
 use self::removals::Removals;
 use self::streams::StreamClients;
 use super::{Application, values};
@@ -34,8 +36,8 @@ use crate::survey::WorldSurvey;
 
 /// The database that every region writes.
 const MERGED: usize = 0;
-/// The database with a home. Only worlds that lose no data have it.
-const AT_HOME: usize = 1;
+/// The database with a home. The clients of this module use it only in worlds that lose no data.
+pub(super) const AT_HOME: usize = 1;
 
 impl Application<'_> {
     pub(super) async fn run_redis_clients(self) -> Result<(), Violation> {

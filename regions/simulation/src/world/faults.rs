@@ -45,7 +45,7 @@ impl World {
 
     /// Injects a random fault, unless the world has healed.
     pub(super) fn inject_random_fault(&mut self) {
-        if self.healed || self.env.plan.outage.is_some() {
+        if self.healed || self.env.plan.outage.is_some() || self.env.plan.has_failovers {
             return;
         }
         let in_us = self.next_fault_in_us();
@@ -283,7 +283,7 @@ impl World {
         }
     }
 
-    fn cut(&self, from: RegionIndex, to: RegionIndex) {
+    pub(super) fn cut(&self, from: RegionIndex, to: RegionIndex) {
         self.handles.wire.with(|state| state.network.cut(from, to));
     }
 

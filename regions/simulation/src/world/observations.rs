@@ -89,6 +89,9 @@ impl World {
             ObservedEvent::OutageDue => self.begin_outage(),
             ObservedEvent::CutOffDue(region) => self.cut_off_for_good(region),
             ObservedEvent::LossDue(region) => self.keep_down(region, false),
+            ObservedEvent::FaultDue(fault) => self.begin_directed_fault(fault),
+            ObservedEvent::MendDue => self.end_directed_fault(),
+            ObservedEvent::HomesDue(workload) => drop(workload.send(self.settled_homes())),
             ObservedEvent::WorkloadEnded(verdict) => {
                 self.workload = None;
                 // No workload defines its tables a second time.

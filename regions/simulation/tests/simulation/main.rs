@@ -5,6 +5,7 @@
 mod application;
 mod devices;
 mod documents;
+mod failovers;
 mod journal_crash;
 mod journal_damage;
 mod journal_faults;

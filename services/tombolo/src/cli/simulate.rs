@@ -41,6 +41,9 @@ pub(crate) struct Simulate {
     /// Retry keyed increments in any region in random worlds, and check the totals and the reported doubles.
     #[arg(long, group = "drawn")]
     pub(crate) retries: bool,
+    /// Fail a Redis home or cut a link in random worlds, and check that clients of healthy regions get no error.
+    #[arg(long, group = "drawn")]
+    pub(crate) failovers: bool,
     /// Run a scripted scenario, such as "a fork", to reach a state that random worlds seldom do.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["drawn", "mutants"])]
     pub(crate) scenario: Option<String>,
