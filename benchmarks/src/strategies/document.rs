@@ -96,8 +96,8 @@ pub(super) fn failures(outcomes: &[(FailureScenario, Vec<FailureImpact>)]) -> Ca
          - The lost follower is {follower}.\n\
          - When {home} is lost, `semi_sync` and `sync` tables fail over by themselves. The time of `async` includes\n  \
            {} s until an operator moves the table.\n\
-         - The cut link is the one between {home} and {observer}. Changes then travel through {follower}, but forwarded\n  \
-           requests and quorum probes do not.",
+         - The cut link is the one between {home} and {observer}. Changes and forwarded requests then travel through {follower},\n  \
+           but quorum probes do not.",
         WINDOW.as_secs(),
         OPERATOR_DELAY.as_secs()
     );

@@ -253,6 +253,20 @@ fn a_taken_key_is_undecided_while_the_leader_of_a_later_term_is_silent() {
 }
 
 #[test]
+fn a_leader_hears_the_leader_of_an_earlier_term_around_a_cut_link() {
+    let cluster = Cluster::start(3, 1);
+    let first = await_leader(&cluster, &[0, 1, 2]);
+    strand_claim(&cluster, first, "name", ANN);
+    let second = depose(&cluster, first);
+    strand_claim(&cluster, second, "name", BOB);
+    let third = depose(&cluster, second);
+    cluster.wait_until(|cluster| state(&cluster.regions[third], "name").is_some());
+
+    cluster.set_cuts(|from, to| (from, to) == (second, third));
+    assert_eq!(claim(&cluster, third, "name", CY), REFUSED);
+}
+
+#[test]
 fn a_claimed_name_lends_its_rank_to_no_other_item_of_a_transaction() {
     let cluster = Cluster::start(3, 1);
     assert_eq!(claim(&cluster, 0, "name", ANN), Ok(()));

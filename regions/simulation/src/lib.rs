@@ -25,6 +25,8 @@ mod coverage;
 mod database;
 #[cfg(test)]
 mod deciders;
+#[cfg(test)]
+mod detours;
 pub mod disk;
 #[cfg(test)]
 mod empty_disks;

@@ -254,9 +254,7 @@ pub(crate) fn unverified(error: Unverified) -> Problem {
 }
 
 /// Returns the principal on whose behalf a peer calls.
-pub(crate) fn forwarded_principal(
-    headers: &HeaderMap,
-) -> Result<Option<Arc<Principal>>, BadCredential> {
+fn forwarded_principal(headers: &HeaderMap) -> Result<Option<Arc<Principal>>, BadCredential> {
     let Some(value) = headers.get(PRINCIPAL_HEADER) else { return Ok(None) };
     let principal = value.to_str().ok().and_then(|text| decode_principal(text).ok());
     Ok(Some(Arc::new(principal.ok_or(TokenRefusal::Malformed)?)))

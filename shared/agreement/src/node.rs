@@ -250,6 +250,7 @@ impl RaftParticipant {
             stream: self.leader_stream().filter(|_| !self.awaits_members()),
             last_leader: self.last_leader,
             silent: self.participants().filter(is_silent).collect(),
+            relays: self.relays(),
             unready: self.unready_members(),
             has_earlier_voter: self.has_earlier_voter,
             confirmed: self.reads.confirmed.clone(),

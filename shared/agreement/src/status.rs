@@ -1,5 +1,6 @@
 //! The status exposes a node's durable state to its region.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
@@ -41,6 +42,8 @@ pub struct Status {
     pub last_leader: Option<RegionId>,
     /// The members and witnesses that are unreachable but not declared lost.
     pub silent: Vec<RegionId>,
+    /// Each member without a direct connection, and the connected regions that report one with it.
+    pub relays: BTreeMap<RegionId, Vec<RegionId>>,
     /// Before the first group, the reachable members that delay it: they are not ready, or have another catalog.
     pub unready: Vec<RegionId>,
     /// True if this process has heard of a seat that its region held under another voter id.

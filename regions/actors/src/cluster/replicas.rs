@@ -25,6 +25,7 @@ use crate::error::LINK_PAUSED;
 use crate::error::Shortfall;
 use crate::host::clock::monotonic_ms;
 use crate::host::watch;
+use crate::peers::forwarding::Detours;
 use crate::peers::links::LinkState;
 use crate::peers::links::{Link, Links, RequestPath};
 use crate::status::health::RegionHealth;
@@ -37,6 +38,7 @@ use crate::status::transfer_status::TransferStatus;
 pub struct Replicas {
     pub(crate) own: ReplicaId,
     pub(crate) links: Arc<Links>,
+    pub(crate) detours: Arc<Detours>,
     pub(crate) membership: Arc<MembershipView>,
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) transfer: Arc<TransferStatus>,

@@ -163,14 +163,23 @@ impl<'a> Peers<'a> {
         RoutingContext { own: self.0.replica(), visible: view.vector(), members, peers }
     }
 
-    /// Forwards a request to `peer`.
+    /// Returns true if the link to `peer` takes no requests.
+    pub fn is_cut(self, peer: RegionId) -> bool {
+        self.0.replicas.detours.is_cut(peer)
+    }
+
+    /// Forwards a request to `peer`: directly, or through a third member if their link is cut.
     pub async fn forward(
         self,
         peer: RegionId,
         request: ForwardRequest,
     ) -> Result<ForwardReply, ForwardError> {
         let metrics = &self.0.metrics;
-        let answered = self.ask(peer, request).await;
+        let answered = if self.is_cut(peer) {
+            Box::pin(self.0.replicas.detours.send(peer, request)).await
+        } else {
+            self.ask(peer, request).await
+        };
         match &answered {
             Ok(_) => metrics.forwards_answered.inc(),
             Err(ForwardError::Unanswered) => metrics.forwards_unanswered.inc(),

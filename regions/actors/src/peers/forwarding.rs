@@ -1,9 +1,11 @@
 //! Forwarding lets a peer answer a request that this region cannot.
 //!
 //! Requests use their own connection, so none waits behind a batch. Their number, size and time are bounded.
-//! Pausing a link aborts them. The API layer supplies the handler, because this crate does not know the API.
+//! Pausing a link aborts them. Behind a cut link they take a detour. The API layer supplies the handler, because this
+//! crate does not know the API.
 
 mod client;
+mod detours;
 mod in_flight;
 mod server;
 
@@ -18,6 +20,8 @@ use tombolo_protocol::ForwardedRequest;
 use tombolo_settings::Settings;
 
 pub(crate) use self::client::ForwardClient;
+pub(crate) use self::detours::Detours;
+use self::detours::RELAY_PREFIX;
 pub(crate) use self::server::ForwardServer;
 pub use self::server::is_safe;
 pub use crate::error::ForwardReply;
@@ -56,7 +60,7 @@ pub type ForwardAnswer = Pin<Box<dyn Future<Output = ForwardReply>>>;
 
 /// A handler for requests that peers forward.
 pub trait ForwardHandler: Debug + Send + Sync {
-    /// Answers a request from the region `from`. It must not forward the request again.
+    /// Answers a request from the region `from`. Only a relay may forward the request again.
     fn answer(self: Arc<Self>, from: RegionId, request: ForwardRequest) -> ForwardAnswer;
 }
 
@@ -65,6 +69,8 @@ pub trait ForwardHandler: Debug + Send + Sync {
 pub(crate) struct ForwardHandlers {
     requests: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
     commands: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
+    /// The handler of the requests that name another region.
+    relay: Arc<OnceLock<Weak<Detours>>>,
     /// The handlers of the regions' own requests.
     by_method: Arc<Mutex<BTreeMap<&'static str, Weak<dyn ForwardHandler>>>>,
     /// Each client's request holds a weak reference until it is answered.
@@ -88,6 +94,11 @@ impl ForwardHandlers {
         self.commands.get_or_init(|| Arc::downgrade(handler));
     }
 
+    /// Sets the handler that passes requests on. Only the first call has an effect.
+    pub(crate) fn set_relay(&self, detours: &Arc<Detours>) {
+        self.relay.get_or_init(|| Arc::downgrade(detours));
+    }
+
     /// Sets the handler of the requests with `method`, such as probes.
     pub(crate) fn set_method_handler(
         &self,
@@ -103,6 +114,10 @@ impl ForwardHandlers {
     }
 
     fn get(&self, request: &ForwardRequest) -> Option<Arc<dyn ForwardHandler>> {
+        if request.target.starts_with(RELAY_PREFIX) {
+            let relay: Arc<Detours> = self.relay.get()?.upgrade()?;
+            return Some(relay);
+        }
         let by_method = self.by_method.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(handler) = by_method.get(request.method.as_str()) {
             return handler.upgrade();

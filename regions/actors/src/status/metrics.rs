@@ -50,6 +50,8 @@ metrics! {
             forwards_answered { outcome = "answered" },
             forwards_unanswered { outcome = "unanswered" },
             forwards_not_sent { outcome = "not_sent" };
+        /// Requests that this region has sent through a third one, because its own link was cut.
+        IntCounter "tombolo_detours_total" => detours;
         /// Requests answered 503 overloaded, by the limit reached (label full): bodies (memory for requests), mailbox
         /// (queued writes), overlay (changes not yet in the state file) or waiting (requests that wait for other
         /// regions).

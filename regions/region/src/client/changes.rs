@@ -240,7 +240,8 @@ async fn catch_up_with_home(
     if !is_confirmed {
         return Err(unavailable("no majority confirms that it is still the home"));
     }
-    let probed = replicas.probe(home, &Probe { item: None, suspect: None }, deadline).await;
+    let probed =
+        replicas.probe_with_detour(home, &Probe { item: None, suspect: None }, deadline).await;
     let reply = probed.map_err(|cause| unavailable(&cause))?.reply;
     if !table.reign.is_held_by(reply.replica) {
         return Err(unavailable("a takeover is in progress"));

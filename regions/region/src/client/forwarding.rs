@@ -1,10 +1,11 @@
 //! A region that cannot answer a call, such as a write to a table whose home is elsewhere, forwards it to a peer.
 //!
-//! A call travels one hop at most: in typed form, or as its HTTP request where that is impossible. A write that may
-//! have been applied is never sent again.
+//! A call travels in typed form, or as its HTTP request where that is impossible. The peer never forwards it again.
+//! If their link is cut, a third member passes it on. A write that may have been applied is never sent again.
 
 use std::time::Duration;
 
+use tokio::time::Instant;
 use tombolo_actors::forwarding::{NOT_DONE, body_bytes_max, is_safe};
 use tombolo_actors::{ForwardError, ForwardReply, ForwardRequest, Impairment, RequestError};
 use tombolo_causality::RegionId;
@@ -75,7 +76,27 @@ impl ClientCall<'_> {
         peer: RegionId,
         peer_wait: Duration,
     ) -> Result<ForwardOutcome, RequestError> {
-        let timeout = self.region.settings().replication.forward_timeout + peer_wait;
+        let peers = self.region.peers();
+        let mut timeout = self.region.settings().replication.forward_timeout + peer_wait;
+        let deadline = Instant::now() + timeout;
+        loop {
+            let was_cut = peers.is_cut(peer);
+            let outcome = self.forward_once(peer, timeout).await?;
+            // The call that finds the cut has used up its caller's wait, so it takes the detour at once.
+            let has_found_cut =
+                matches!(outcome, ForwardOutcome::Unreachable) && !was_cut && peers.is_cut(peer);
+            timeout = deadline.saturating_duration_since(Instant::now());
+            if !has_found_cut || timeout.is_zero() {
+                return Ok(outcome);
+            }
+        }
+    }
+
+    async fn forward_once(
+        &self,
+        peer: RegionId,
+        timeout: Duration,
+    ) -> Result<ForwardOutcome, RequestError> {
         if let Some(principal) = &self.context.principal
             && !self.region.access().can_send_grants(peer, principal)?
         {

@@ -37,10 +37,7 @@ fn define_tables(a: &LocalRegion) {
     }
 }
 
-/// A write for `b` is refused without being sent, and a quorum does without `b`.
-fn assert_b_is_avoided(a: &LocalRegion) {
-    let refused = a.call("PUT", &item("orders", "k?wait_ms=0"), Some(&json!(1))).expect(503);
-    assert_eq!([&refused["code"], &refused["outcome"]], ["home_unavailable", "not_applied"]);
+fn assert_quorum_does_without_b(a: &LocalRegion) {
     a.put("carts", "k", 1);
     assert_eq!(a.value("carts", "k"), 1);
 }
@@ -66,7 +63,9 @@ fn the_breakers_of_a_stopped_region_open_and_say_why() {
     for region in [a, c] {
         region.put("notes", "k?w=2", 1);
     }
-    assert_b_is_avoided(a);
+    let refused = a.call("PUT", &item("orders", "k?wait_ms=0"), Some(&json!(1))).expect(503);
+    assert_eq!([&refused["code"], &refused["outcome"]], ["home_unavailable", "not_applied"]);
+    assert_quorum_does_without_b(a);
     let openings = r#"tombolo_breaker_openings_total{peer="b",path="replication",cause="silence"}"#;
     assert!(a.metric(openings) >= 1.0);
     // A breaker is half open during each trial.
@@ -110,7 +109,7 @@ fn a_pause_and_a_crash_are_distinguished_from_silence() {
 }
 
 #[test]
-fn a_slow_region_is_avoided_while_its_replication_goes_on() {
+fn a_slow_link_is_avoided_while_its_replication_goes_on() {
     let delayed = |ms| LinkShape::with_delay(Duration::from_millis(ms));
     // A busy machine can break a connection, and a new one takes two of these round trips.
     let cluster = LocalCluster::start_with(Distance::Relay(delayed(1)), &|settings| {
@@ -132,7 +131,9 @@ fn a_slow_region_is_avoided_while_its_replication_goes_on() {
         a.link("b")["breakers"][2]["cause"] == "slowness"
     });
     wait_for(&[a], [None, Some("slowness"), Some("slowness")]);
-    assert_b_is_avoided(a);
+    a.put("orders", "k", 1);
+    assert!(a.metric("tombolo_detours_total") >= 1.0);
+    assert_quorum_does_without_b(a);
     cluster.wan().slow("a", "b", delayed(1)).unwrap();
     wait_for(&[a], CLOSED);
     a.put("orders", "k", 2);

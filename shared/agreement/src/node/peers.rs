@@ -1,5 +1,7 @@
 //! A node tracks which peers are reachable, and by which route.
 
+use std::collections::BTreeMap;
+
 use tombolo_causality::{CollectFew as _, RegionId};
 
 use super::RaftParticipant;
@@ -56,9 +58,20 @@ impl RaftParticipant {
         if self.facts.connected.contains(&region) {
             return Some(region);
         }
-        self.facts.connected.iter().copied().find(|relay| {
+        self.relays_to(region).next()
+    }
+
+    fn relays_to(&self, region: RegionId) -> impl Iterator<Item = RegionId> + '_ {
+        self.facts.connected.iter().copied().filter(move |relay| {
             self.fresh_report(*relay).is_some_and(|report| report.connected.contains(&region))
         })
+    }
+
+    /// Returns each member without a direct connection, with its relays.
+    pub(super) fn relays(&self) -> BTreeMap<RegionId, Vec<RegionId>> {
+        let peers = self.members().filter(|member| *member != self.own.region);
+        let apart = peers.filter(|peer| !self.facts.connected.contains(peer));
+        apart.map(|peer| (peer, self.relays_to(peer).collect())).collect_few()
     }
 
     pub(super) fn fresh_report(&self, region: RegionId) -> Option<&NodeReport> {

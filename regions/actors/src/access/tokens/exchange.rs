@@ -152,7 +152,8 @@ async fn ask(link: &Link, request: &TokenRequest, timeout: Duration) -> Option<V
     let method = TokenRequest::METHOD.to_owned();
     let target = String::new();
     let headers = Vec::new();
-    let reply = forwarder.exchange(ForwardRequest { method, target, headers, body, timeout }).await;
+    let reply =
+        forwarder.forward_unjudged(ForwardRequest { method, target, headers, body, timeout }).await;
     reply.ok().filter(|reply| reply.status == ANSWERED).map(|reply| reply.body)
 }
 

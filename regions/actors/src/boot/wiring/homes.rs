@@ -14,7 +14,7 @@ use crate::cluster::loss_recorder::LossRecorder;
 use crate::cluster::replicas::Replicas;
 use crate::host::clock::{monotonic_ms, ms};
 use crate::host::watch;
-use crate::peers::forwarding::ForwardHandlers;
+use crate::peers::forwarding::{Detours, ForwardHandlers};
 use crate::replication::listener::OpenRegion;
 
 impl Wiring<'_> {
@@ -23,9 +23,18 @@ impl Wiring<'_> {
         published: &watch::Receiver<u64>,
         has_amnesia: bool,
     ) -> Arc<Replicas> {
+        let silence_ms_max = ms(self.settings.replication.silence_max);
+        let detours = Detours {
+            links: Arc::clone(self.links),
+            agreement: self.agreement.status.clone(),
+            memory: self.memory.clone(),
+            metrics: Arc::clone(self.metrics),
+            silence_ms_max,
+        };
         Arc::new(Replicas {
             own: self.replica,
             links: Arc::clone(self.links),
+            detours: Arc::new(detours),
             membership: Arc::clone(self.membership),
             views: Arc::clone(self.views),
             transfer: Arc::clone(self.transfer),
@@ -37,11 +46,11 @@ impl Wiring<'_> {
             copied_ms: monotonic_ms().into(),
             caught_up_epoch: 0.into(),
             started_ms: monotonic_ms(),
-            silence_ms_max: ms(self.settings.replication.silence_max),
+            silence_ms_max,
         })
     }
 
-    /// Starts answering probes, and starts the task that watches the homes.
+    /// Starts answering probes and relaying requests, and starts the task that watches the homes.
     pub(in crate::boot) fn start_homes(
         &self,
         (open, disk): (&OpenRegion, &Arc<dyn Disk>),
@@ -52,6 +61,7 @@ impl Wiring<'_> {
     ) -> (Arc<Replicas>, Arc<Homes>) {
         let replicas = self.replicas(&open.published, has_amnesia);
         handlers.set_method_handler(Probe::METHOD, Arc::<Replicas>::downgrade(&replicas));
+        handlers.set_relay(&replicas.detours);
         let homes = Arc::new(Homes::new(
             Arc::clone(&replicas),
             open.tables.clone(),

@@ -1,4 +1,4 @@
-//! A region judges from its own links whether a table's home can get writes confirmed.
+//! A region judges from its own links and their detours whether a table's home can get writes confirmed.
 
 use std::collections::BTreeSet;
 
@@ -17,10 +17,14 @@ impl Homes {
         // A home that cannot dial still takes the writes that need no follower.
         let cannot_ship = replicas.unfit_ms(home) > replicas.silence_ms_max
             && reign.redundancy(acks, &members).copies > 1;
-        if !replicas.is_usable(home) || replicas.refuses_writes(home) || cannot_ship {
+        let has_detour = replicas.detours.has_detour(home);
+        let is_cut_off = !has_detour && (!replicas.is_usable(home) || cannot_ship);
+        if is_cut_off || replicas.refuses_writes(home) {
             return Some(replicas.cause(home));
         }
-        if let Some(replica) = self.replica_of(home)
+        // A cut link still names the replica of its last handshake.
+        if !has_detour
+            && let Some(replica) = self.replica_of(home)
             && !reign.is_held_by(replica)
         {
             return self.lack_of_majority().or_else(|| {

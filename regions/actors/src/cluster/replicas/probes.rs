@@ -37,6 +37,30 @@ pub struct ProbeResult {
     pub awaits_data: bool,
 }
 
+impl ProbeResult {
+    fn read(reply: &ForwardReply) -> Result<Self, String> {
+        match reply.status {
+            ANSWERED | NOT_AUTHORITATIVE => Ok(Self {
+                reply: ProbeReply::decode(&reply.body).map_err(|error| error.to_string())?,
+                counts: reply.status == ANSWERED,
+                awaits_data: reply.headers.iter().any(|(name, _)| name == EMPTY),
+            }),
+            NOT_DONE => Err("it is not ready".to_owned()),
+            status => Err(format!("it answered with status {status}")),
+        }
+    }
+}
+
+fn request(probe: &Probe, deadline: Instant) -> Result<ForwardRequest, String> {
+    Ok(ForwardRequest {
+        method: Probe::METHOD.to_owned(),
+        target: String::new(),
+        headers: Vec::new(),
+        body: probe.encode().map_err(|error| error.to_string())?,
+        timeout: deadline.saturating_duration_since(Instant::now()),
+    })
+}
+
 impl Replicas {
     /// Asks `peer` once. The error is the cause in words.
     pub async fn probe(
@@ -45,26 +69,29 @@ impl Replicas {
         probe: &Probe,
         deadline: Instant,
     ) -> Result<ProbeResult, String> {
-        let request = ForwardRequest {
-            method: Probe::METHOD.to_owned(),
-            target: String::new(),
-            headers: self.own_headers(),
-            body: probe.encode().map_err(|error| error.to_string())?,
-            timeout: deadline.saturating_duration_since(Instant::now()),
-        };
+        let request = ForwardRequest { headers: self.own_headers(), ..request(probe, deadline)? };
         let link = self.counted_link(peer);
         let forwarder = link.as_ref().and_then(|link| link.forwarder());
         let asked = forwarder.ok_or_else(|| self.cause(peer))?.forward(request).await;
         let reply = asked.map_err(|_| self.cause(peer))?;
         self.record_headers(peer, &reply.headers);
-        match reply.status {
-            ANSWERED | NOT_AUTHORITATIVE => Ok(ProbeResult {
-                reply: ProbeReply::decode(&reply.body).map_err(|error| error.to_string())?,
-                counts: reply.status == ANSWERED,
-                awaits_data: reply.headers.iter().any(|(name, _)| name == EMPTY),
-            }),
-            NOT_DONE => Err("it is not ready".to_owned()),
-            status => Err(format!("it answered with status {status}")),
+        ProbeResult::read(&reply)
+    }
+
+    /// Works like [`Self::probe`], but goes around a cut link. It serves a caller that needs this very peer, and no
+    /// quorum. The detour carries no impairments, because fitness follows direct links.
+    pub async fn probe_with_detour(
+        &self,
+        peer: RegionId,
+        probe: &Probe,
+        deadline: Instant,
+    ) -> Result<ProbeResult, String> {
+        match self.probe(peer, probe, deadline).await {
+            Err(cause) if self.detours.is_cut(peer) && self.counted_link(peer).is_some() => {
+                let asked = self.detours.send(peer, request(probe, deadline)?).await;
+                ProbeResult::read(&asked.map_err(|_| cause)?)
+            }
+            probed => probed,
         }
     }
 

@@ -43,7 +43,7 @@ impl Replicas {
             return if self.has_amnesia() { Err(AMNESIA.to_owned()) } else { Ok(()) };
         }
         let probe = Probe { item: Some(item.clone()), suspect: None };
-        let probed = self.probe(member, &probe, deadline).await?;
+        let probed = self.probe_with_detour(member, &probe, deadline).await?;
         if !probed.counts {
             return Err(AMNESIA.to_owned());
         }

@@ -19,8 +19,8 @@ const INSPECTIONS_MAX: usize = 8;
 enum TrafficKind {
     /// It serves a client.
     Service,
-    /// An operator inspects the peer, or tokens are exchanged. That may be slow on a healthy peer.
-    Inspection,
+    /// It may be slow or fail on a healthy peer: an operator's read, the exchange of tokens, or a detour.
+    Unjudged,
 }
 
 /// A client's request, to be answered elsewhere.
@@ -118,17 +118,17 @@ impl Forwarder {
     ) -> Result<ForwardReply, ForwardError> {
         let answered = timeout(request.timeout, async {
             let _permit = self.inspections.acquire().await.map_err(|_| ForwardError::NotSent)?;
-            self.send(request, TrafficKind::Inspection).await
+            self.send(request, TrafficKind::Unjudged).await
         });
         answered.await.unwrap_or(Err(ForwardError::Unanswered))
     }
 
-    /// Forwards a request of the exchange of tokens. It waits for nothing, and its outcome affects no breaker.
-    pub(crate) async fn exchange(
+    /// Works like [`Self::forward`], but the outcome affects no breaker.
+    pub(crate) async fn forward_unjudged(
         &self,
         request: ForwardRequest,
     ) -> Result<ForwardReply, ForwardError> {
-        self.send(request, TrafficKind::Inspection).await
+        self.send(request, TrafficKind::Unjudged).await
     }
 
     async fn send(

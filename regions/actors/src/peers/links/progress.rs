@@ -21,6 +21,8 @@ pub(crate) struct LinkProgress {
     pub(crate) lag: Lag,
     /// The staleness against the peer, by its answers to heartbeats (see `region::staleness`).
     pub(crate) staleness: Lag,
+    /// The time at which the last heartbeat that the peer has answered was sent.
+    pub(crate) round_trip_began_ms: u64,
     /// The time at which the peer's current incarnation was first seen.
     pub(crate) incarnation_since_ms: u64,
     pub(crate) needs_snapshot: bool,
@@ -36,6 +38,7 @@ impl LinkProgress {
             at_meeting: PeerData::Unheard,
             lag: Lag::new(monotonic_ms(), 0),
             staleness: Lag::new(monotonic_ms(), u64::MAX),
+            round_trip_began_ms: monotonic_ms(),
             incarnation_since_ms: 0,
             needs_snapshot: false,
             transfer: None,
@@ -108,7 +111,11 @@ impl Link {
     ) {
         let now_ms = monotonic_ms();
         let ago_ms = rtt_us.div_ceil(1_000);
-        self.progress().staleness.record_heartbeat(now_ms, ago_ms, vector, applied);
+        {
+            let mut progress = self.progress();
+            progress.round_trip_began_ms = now_ms.saturating_sub(ago_ms);
+            progress.staleness.record_heartbeat(now_ms, ago_ms, vector, applied);
+        }
         self.acknowledged.send_modify(|count| *count += 1);
     }
 

@@ -1,6 +1,6 @@
 //! Peers and the console send requests as messages, without an HTTP connection.
 //!
-//! They are answered like a client's, but not counted. Only a console's call is ever passed on again.
+//! They are answered like a client's, but not counted. A request that names another region never arrives here.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -19,7 +19,6 @@ use tombolo_region::{
 use tombolo_replication::read_router::Hop;
 
 use super::Api;
-use super::peer_calls::{self, RELAY_PREFIX};
 use crate::http::route::{ListenerKind, MatchedPath, Verb};
 use crate::problem::Problem;
 use crate::request::forwarding::to_forward_reply;
@@ -35,9 +34,6 @@ impl ForwardHandler for Api {
                     Client::answer(&self.cx().region, &request.body, None).await.reply
                 }
                 ForwardedRequest::WRITE => self.answer_write(request).await,
-                _ if request.target.starts_with(RELAY_PREFIX) => {
-                    Box::pin(peer_calls::relay(&self.cx().region, request)).await
-                }
                 _ => self.answer_message(request, Source::Peer).await,
             }
         })

@@ -1,4 +1,4 @@
-//! The console calls another region over their link, or else through one third region.
+//! The console calls another region over their link, or else by the detour that clients' requests take.
 //!
 //! A call is one message on the link, and not a stream of the [relay](crate::server::relay), which needs a direct
 //! connection. It carries the viewer's principal, which the target checks. A call that may have arrived is never
@@ -6,17 +6,11 @@
 
 use serde_json::Value;
 use tombolo_causality::RegionId;
-use tombolo_protocol::PRINCIPAL_HEADER;
 use tombolo_region::{ForwardError, ForwardReply, ForwardRequest, LinkState, Region};
 use tombolo_replication::access::Principal;
 
-use super::forwarded::header_map;
-use crate::access::forwarded_principal;
 use crate::http::route::{ListenerKind, Property, Route, Verb};
 
-/// A relayed call's path is this prefix, the target region and the call's own path. An earlier release would
-/// ignore a header, and answer in the target's place.
-pub(super) const RELAY_PREFIX: &str = "/relay/";
 /// The header that names the console's region, for the target's audit log.
 pub(super) const CONSOLE_HEADER: &str = "tombolo-console";
 
@@ -46,8 +40,7 @@ pub(super) async fn call(
         Err(PeerError::Unreachable) => {}
         result => return result,
     }
-    let request =
-        ForwardRequest { target: format!("{RELAY_PREFIX}{peer}{}", request.target), ..request };
+    let request = request.relayed_to(peer);
     for relay in connected(region).filter(|relay| *relay != peer) {
         match send(region, relay, request.clone(), principal).await {
             Err(PeerError::Unreachable | PeerError::EarlierRelease) => {}
@@ -58,23 +51,6 @@ pub(super) async fn call(
         }
     }
     Err(PeerError::Unreachable)
-}
-
-/// Passes a peer's call on to its target.
-pub(super) async fn relay(region: &Region, mut request: ForwardRequest) -> ForwardReply {
-    let relayed = async {
-        let rest = request.target.strip_prefix(RELAY_PREFIX).and_then(|it| it.split_once('/'));
-        let (peer, target) = rest.ok_or(PeerError::NotAllowed)?;
-        let peer = RegionId::new(peer).map_err(|_| PeerError::Unreachable)?;
-        request.target = format!("/{target}");
-        let principal = forwarded_principal(&header_map(request.headers.clone()));
-        let principal = principal.map_err(|_| PeerError::NotAllowed)?;
-        request.headers.retain(|(name, _)| name != PRINCIPAL_HEADER);
-        call_directly(region, peer, request, principal.as_deref()).await
-    };
-    let failure =
-        |error| ForwardReply { status: error as u16, headers: Vec::new(), body: Vec::new() };
-    relayed.await.unwrap_or_else(failure)
 }
 
 async fn call_directly(
@@ -117,7 +93,6 @@ async fn send(
     let request = region.access().with_principal(peer, request, principal);
     let request = request.map_err(|_| PeerError::EarlierRelease)?.ok_or(PeerError::Unreachable)?;
     match region.peers().inspect(peer, request).await {
-        Ok(reply) if lacks_route(&reply) => Err(PeerError::EarlierRelease),
         Ok(reply) => Ok(reply),
         Err(ForwardError::NotSent) => Err(PeerError::Unreachable),
         Err(ForwardError::Unanswered) => Err(PeerError::Unanswered),
@@ -132,6 +107,9 @@ fn lacks_route(reply: &ForwardReply) -> bool {
 /// Separates a peer's answers from replies that only say that there is none.
 fn interpret(reply: ForwardReply) -> Result<ForwardReply, PeerError> {
     use PeerError::{Declined, EarlierRelease, NotAllowed, Unanswered, Unreachable};
+    if lacks_route(&reply) {
+        return Err(EarlierRelease);
+    }
     let mut errors = [NotAllowed, EarlierRelease, Unreachable, Declined, Unanswered].into_iter();
     errors
         .find(|error| *error as u16 == reply.status && reply.body.is_empty())

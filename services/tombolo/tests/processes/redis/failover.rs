@@ -38,11 +38,11 @@ fn flushall_deletes_nothing_without_a_home_and_says_so_if_it_stops_halfway() {
     define_with_home(&cluster, 1, "sync");
     let mut client = RespClient::to(cluster.at("b"));
     assert_eq!(client.ask("MSET x 1 y 2; SELECT 1; SET z 3; SELECT 0"), "OK; OK; OK; OK");
-    cluster.at("b").control_link("a", "pause");
+    cluster.cut_off("b");
     assert!(client.ask("FLUSHALL").starts_with("TRYAGAIN"));
     assert_eq!(client.ask("EXISTS x y"), "2");
 
-    cluster.at("b").control_link("a", "resume");
+    cluster.control_links_of("b", "resume");
     cluster.wait_connected();
     cluster.converge();
     // The home passes the check unless it has made a change since. Later it lacks a follower.

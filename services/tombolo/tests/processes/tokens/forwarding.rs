@@ -30,6 +30,9 @@ fn a_forwarded_request_keeps_its_grant_and_its_own_idempotency_keys() {
     let calls = [(b, &one), (c, &one), (a, &one), (b, &other), (a, &other), (c, &one)];
     assert_eq!(calls.map(increment), [1, 1, 1, 2, 2, 1]);
 
+    // The rest takes the detour through `c`.
+    b.control_link("a", "pause");
+    assert_eq!([(b, &one), (b, &other)].map(increment), [1, 2]);
     a.increment("hits", "al-1", 1);
     let mut al = client(b.api, &confined);
     let scan = al.call("GET", "/v1/tables/hits/items?consistency=strong", None).unwrap();
