@@ -1,6 +1,6 @@
 //! The effects of a broken link on this region's clients, by the strategy of each table.
 //!
-//! Changes and their acknowledgements are relayed around a cut. Forwarded requests and quorum
+//! Changes, their acknowledgements and forwarded requests are relayed around a cut. Quorum
 //! probes need a direct link (`docs/reference/strategies.md`).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,7 +41,7 @@ struct Reachability<'a> {
     members: usize,
     /// The regions with a direct link, and this one.
     direct: Vec<&'a str>,
-    /// The regions that get changes only through a third one.
+    /// The regions that get changes and requests only through a third one.
     relayed: Vec<&'a str>,
 }
 
@@ -64,7 +64,10 @@ pub(crate) fn effects(
 ) -> Vec<TableImpact> {
     let names = status.reports.iter().map(|report| report.name.as_str());
     let (direct, mut relayed): (Vec<_>, Vec<_>) = names.partition(|name| status.reaches(name));
-    relayed.retain(|name| status.is_relayed(name));
+    relayed.retain(|name| {
+        let links = status.other_links_to(name);
+        links.iter().any(|(relay, link)| direct.contains(relay) && link.is_connected())
+    });
     let reach = Reachability { peer: &link.peer, members: status.reports.len(), direct, relayed };
     let mut groups = BTreeMap::<_, Vec<&str>>::new();
     for table in tables {
@@ -92,9 +95,10 @@ impl Reachability<'_> {
         match strategy {
             StrategyBody::MultiLeader => (ImpactLevel::Degraded, self.multi_leader()),
             StrategyBody::LeaderFollower { home, failover_after_ms, .. }
-                if !self.direct.contains(&home.as_str()) =>
+                if !self.direct.contains(&home.as_str())
+                    && !self.relayed.contains(&home.as_str()) =>
             {
-                (ImpactLevel::Failing, self.lost_home(home, *failover_after_ms))
+                (ImpactLevel::Failing, Self::lost_home(home, *failover_after_ms))
             }
             StrategyBody::LeaderFollower { home, acks, followers, .. } => {
                 let all = self.members.saturating_sub(1 + deposed.len());
@@ -133,9 +137,8 @@ impl Reachability<'_> {
         }
     }
 
-    fn lost_home(&self, home: &str, failover_after_ms: Option<u64>) -> String {
+    fn lost_home(home: &str, failover_after_ms: Option<u64>) -> String {
         let outlook = match failover_after_ms {
-            _ if self.relayed.contains(&home) => "They work in regions that reach the home.",
             Some(_) => "Automatic failover is on; it needs enough reachable regions.",
             None => "Automatic failover is off.",
         };
@@ -146,6 +149,11 @@ impl Reachability<'_> {
         if followers >= self.holders() {
             let text = format!("Writes get 504, because {acks} waits for an unreachable follower.");
             (ImpactLevel::Failing, text)
+        } else if self.relayed.contains(&home) {
+            let text = format!(
+                "Writes and strong reads reach the home {home} through another region, and take longer."
+            );
+            (ImpactLevel::Degraded, text)
         } else if home == self.peer {
             (
                 ImpactLevel::Degraded,
@@ -246,7 +254,7 @@ mod tests {
         let quorum = |w, r, ordered| StrategyBody::Quorum { n: 3, w, r, ordered, preset: None };
         let cases = [
             (StrategyBody::MultiLeader, [Degraded; 4]),
-            (home("c", "async", None), [Degraded, Failing, Failing, Failing]),
+            (home("c", "async", None), [Degraded, Degraded, Failing, Failing]),
             (home("a", "async", None), [Working; 4]),
             (home("a", "semi_sync", Some(1)), [Working, Working, Working, Failing]),
             (home("a", "sync", None), [Working, Working, Failing, Failing]),

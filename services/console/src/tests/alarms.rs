@@ -109,6 +109,7 @@ fn a_single_cut_link_offers_no_failover() {
         mock.set_link(OWN, "ap-southeast", "down", "silence");
         let page = mock.page("/console").await;
         assert_has(&page, &["eu-west can still reach ap-southeast", "Check the network"]);
+        assert_has(&page, &["reach the home ap-southeast through another region"]);
         assert!(!page.contains("tombolo failover"));
     });
 }

@@ -36,8 +36,13 @@ fn a_link_is_resumed_in_the_region_that_paused_it() {
 fn a_pause_names_the_tables_that_it_would_stop_and_changes_nothing_yet() {
     run(async {
         let mock = Mock::healthy();
-        let page = mock.page("/console/links/pause?at=ap-southeast&peer=eu-west").await;
-        assert_has(&page, &["clients of eu-west:</strong> accounts</p>", "through another region"]);
+        let pause = "/console/links/pause?at=ap-southeast&peer=eu-west";
+        assert_has(&mock.page(pause).await, &["No table would stop", "through another region"]);
+        let without_detour = Mock::healthy();
+        without_detour.set_link(OWN, "eu-west", "down", "silence");
+        without_detour.set_link("eu-west", OWN, "down", "silence");
+        let page = without_detour.page(pause).await;
+        assert_has(&page, &["clients of eu-west:</strong> accounts</p>"]);
         assert!(!page.contains("clients of ap-southeast"));
         assert_has(&mock.page("/console/links/pause?peer=eu-west").await, &["No table would stop"]);
         mock.set_link(OWN, "ap-southeast", "down", "silence");

@@ -97,7 +97,7 @@ fn of_other_link(status: &ClusterStatus, from: &str, link: &LinkBody) -> Finding
         )
     } else {
         format!(
-            "Clients of {from} and {peer} cannot write to tables whose home is the other region, \
+            "Clients of {from} and {peer} need a third region to reach a home in the other one, \
              and cannot count it towards a quorum."
         )
     };
