@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tombolo_causality::RegionId;
 
-use crate::{Membership, Reign, Takeover};
+use crate::{Acks, Membership, Reign, Takeover};
 
 /// Returns the region that takes over when `suspects` reach each other but not the home.
 ///
@@ -23,4 +23,31 @@ pub fn successor(
     let is_eligible =
         |region: &RegionId| reign.takeover.is_some() || !reign.deposed.contains(region);
     members.iter().map(|member| member.region).filter(is_eligible).find(|it| suspects.contains(it))
+}
+
+impl Reign {
+    /// Returns true if the table stays with a home that a third voter reaches, although `suspects` do not.
+    ///
+    /// One of two members is half of them, so only the witness tells a cut link from a lost home. A `sync` home cannot go
+    /// on without its follower, and a takeover may need that too.
+    pub fn outlasts_cut(&self, acks: Acks, suspects: &BTreeSet<RegionId>) -> bool {
+        suspects.len() == 1 && self.takeover.is_none() && acks != Acks::Sync
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::SemiSync;
+
+    #[test]
+    fn only_a_home_that_can_go_on_alone_outlasts_a_single_suspect() {
+        let [a, b] = ["a", "b"].map(|name| RegionId::new(name).unwrap());
+        let one = BTreeSet::from([a]);
+        let serving = Reign::default();
+        let all = [Acks::Async, Acks::SemiSync(SemiSync { followers: 1 }), Acks::Sync];
+        assert_eq!(all.map(|acks| serving.outlasts_cut(acks, &one)), [true, true, false]);
+        assert!(!serving.outlasts_cut(Acks::Async, &BTreeSet::from([a, b])));
+        assert!(!Reign::first().outlasts_cut(Acks::Async, &one));
+    }
 }

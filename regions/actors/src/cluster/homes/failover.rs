@@ -63,7 +63,10 @@ impl Homes {
             if due.is_empty() { Vec::new() } else { replicas.poll(Some(home), ROUND).await };
         for (watched, after_ms) in due {
             let suspects = self.suspects(&replies, after_ms);
-            if successor(&watched.table.reign, &members, &suspects) == Some(own) {
+            let reign = &watched.table.reign;
+            let stays = replicas.detours.is_bridged(home)
+                && reign.outlasts_cut(watched.settings.acks, &suspects);
+            if !stays && successor(reign, &members, &suspects) == Some(own) {
                 steps.push(watched.step(Reconfiguration::Home(own, Takeover::Unplanned)));
             }
         }
