@@ -1,7 +1,7 @@
 //! This module encodes table definitions for changes and catalogs. Options are written by name.
 //!
 //! Version 2 appends the strategy and reign. A multi-leader table that never had a home stays in version 1.
-//! Versions 3 to 8 each append an extension, and are written only if that is not empty.
+//! Versions 3 to 9 each append an extension, and are written only if that is not empty.
 
 mod bound;
 mod extension;
@@ -11,9 +11,9 @@ mod retention;
 mod schema;
 mod strategy;
 
-use tombolo_causality::Dot;
+use tombolo_causality::{Dot, RegionId};
 use tombolo_replication::{
-    Consistency, Reign, Strategy, TableDefinition, TableId, TableName, TableShape,
+    Consistency, HomeDeclaration, Reign, Strategy, TableDefinition, TableId, TableName, TableShape,
 };
 use tombolo_resolvers::ResolverKind;
 
@@ -37,6 +37,10 @@ const WITH_RETENTION: u8 = 5;
 const WITH_HISTORY: u8 = 6;
 const WITH_BOUND: u8 = 7;
 const WITH_FIRST_FIELDS: u8 = 8;
+const WITH_DECLARATION: u8 = 9;
+
+/// The declared home of a table that is away, and the change that added that region.
+type DeclarationV9 = (RegionId, Option<Dot>);
 
 /// Encodes a definition without its id and its last change.
 pub fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>, EncodeError> {
@@ -55,8 +59,13 @@ pub fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>, Encode
     let v5 = ExtensionV5::of(definition);
     let v6 = ExtensionV6::of(definition);
     let v7 = ExtensionV7::of(definition);
+    let v8 = ExtensionV8::of(definition);
     let Some(version) = version_of(definition, &v3, &v4, &v5, v6) else { return Ok(out) };
     let v2 = strategy::encode(definition)?;
+    if let Some(HomeDeclaration { region, since }) = definition.declaration {
+        let v9: DeclarationV9 = (region, since);
+        return append(WHAT, out, &(version, v2, v3, v4, v5, v6, v7, v8, v9));
+    }
     match version {
         WITH_STRATEGY => append(WHAT, out, &(version, v2)),
         WITH_EXTENSION => append(WHAT, out, &(version, v2, v3)),
@@ -64,7 +73,7 @@ pub fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>, Encode
         WITH_RETENTION => append(WHAT, out, &(version, v2, v3, v4, v5)),
         WITH_HISTORY => append(WHAT, out, &(version, v2, v3, v4, v5, v6)),
         WITH_BOUND => append(WHAT, out, &(version, v2, v3, v4, v5, v6, v7)),
-        _ => append(WHAT, out, &(version, v2, v3, v4, v5, v6, v7, ExtensionV8::of(definition))),
+        _ => append(WHAT, out, &(version, v2, v3, v4, v5, v6, v7, v8)),
     }
 }
 
@@ -76,6 +85,9 @@ fn version_of(
     v5: &ExtensionV5,
     v6: ExtensionV6,
 ) -> Option<u8> {
+    if table.declaration.is_some() {
+        return Some(WITH_DECLARATION);
+    }
     if table.first_fields().is_some() {
         return Some(WITH_FIRST_FIELDS);
     }
@@ -106,8 +118,20 @@ pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition
     let mut v6 = ExtensionV6::default();
     let mut v7 = ExtensionV7::default();
     let mut v8 = ExtensionV8::default();
+    let mut declaration = None;
     let ((strategy, reign), v3, v4) = match version {
         None => Default::default(),
+        Some(WITH_DECLARATION) => {
+            let (v2, v3, v4, retention, history, bound, fields, v9) =
+                decode_exact(WHAT, &rest[1..])?;
+            let (region, since): DeclarationV9 = v9;
+            v5 = retention;
+            v6 = history;
+            v7 = bound;
+            v8 = fields;
+            declaration = Some(HomeDeclaration { region, since });
+            (strategy::decode(v2)?, v3, v4)
+        }
         Some(WITH_FIRST_FIELDS) => {
             let (v2, v3, v4, retention, history, bound, fields) = decode_exact(WHAT, &rest[1..])?;
             v5 = retention;
@@ -165,7 +189,8 @@ pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition
         consistency,
         schema: std::sync::Arc::default(),
     };
-    let mut table = TableDefinition { reign, ..TableDefinition::new(TableId(id), name, shape) };
+    let mut table =
+        TableDefinition { reign, declaration, ..TableDefinition::new(TableId(id), name, shape) };
     v3.apply(&mut table)?;
     v4.apply(&mut table)?;
     v5.apply(&mut table);
@@ -215,6 +240,8 @@ fn check(table: &TableDefinition) -> Result<(), FormatViolation> {
     let has_moved = |from: ResolverKind| {
         from.takes_function() && from != shape.resolver && shape.resolver == ResolverKind::Custom
     };
+    let is_away = |it: HomeDeclaration| shape.strategy.home().is_some_and(|home| home != it.region);
+    require(WHAT, table.declaration.is_none_or(is_away))?;
     require(WHAT, table.created_resolver.is_none_or(has_moved))?;
     require(WHAT, table.first_fields().is_none_or(|first| shape.schema.fields.includes(first)))?;
     require(WHAT, [shape, &table.original()].iter().all(|it| it.schema.check(it).is_ok()))

@@ -246,6 +246,7 @@ impl Catalog {
             definition.shape.consistency = next.shape.consistency;
             definition.shape.schema = Arc::clone(&next.shape.schema);
             definition.reign = next.reign.clone();
+            definition.declaration = next.declaration;
             definition.created_with = next.created_with;
             definition.created_schema.clone_from(&next.created_schema);
             definition.created_resolver = next.created_resolver;

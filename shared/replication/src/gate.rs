@@ -128,6 +128,7 @@ impl TableOperation {
             Self::Reconfigure(change) => {
                 let schema = match &**change {
                     Reconfiguration::Schema { schema, .. } => schema.protocol_min().max(4),
+                    Reconfiguration::Declare(_) => crate::HomeDeclaration::PROTOCOL_MIN,
                     _ => Gate::UNRECORDED,
                 };
                 change.strategy().map_or(Gate::UNRECORDED, Strategy::protocol_min).max(schema)
@@ -181,6 +182,7 @@ impl TableDefinition {
             .max(needs(4, has_preset || created_with.is_some() || created_schema.is_some()))
             .max(created_schema.as_deref().map_or(Gate::UNRECORDED, Schema::protocol_min))
             .max(needs(Cut::PROTOCOL_MIN, has_cuts))
+            .max(needs(crate::HomeDeclaration::PROTOCOL_MIN, self.declaration.is_some()))
             .max(needs(crate::Quorum::CHANGING_PROTOCOL_MIN, is_changing))
             .max(needs(Self::ADDED_FIELDS_PROTOCOL_MIN, self.first_fields().is_some()))
     }

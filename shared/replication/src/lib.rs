@@ -82,8 +82,8 @@ pub use membership::{
     MemberCommand, MemberPlan, Membership, RemovalConvergence, Removed, RemovedIncarnation,
 };
 pub use reign::{
-    Cut, Holder, Opening, Reconfiguration, Redundancy, Reign, ReignEnd, TableGroupRefusal,
-    TableGroupRule, Takeover, successor,
+    Cut, Holder, HomeDeclaration, Opening, Reconfiguration, Redundancy, Reign, ReignEnd,
+    TableGroupRefusal, TableGroupRule, Takeover, successor,
 };
 pub use schema::{INDEXES_MAX, IndexDefinition, Schema, SchemaError};
 pub use starts::{StartRecord, StartRecords};

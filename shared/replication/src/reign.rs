@@ -8,6 +8,7 @@
 //! home. The new home asks enough of those followers to find every acknowledged write.
 
 mod cut;
+mod declaration;
 mod failure_detector;
 mod group;
 mod reconfiguration;
@@ -18,6 +19,7 @@ use std::collections::BTreeSet;
 use tombolo_causality::{Dot, RegionId, ReplicaId};
 
 pub use self::cut::Cut;
+pub use self::declaration::HomeDeclaration;
 pub use self::failure_detector::successor;
 pub use self::group::{TableGroupRefusal, TableGroupRule};
 pub use self::reconfiguration::{Opening, Reconfiguration};

@@ -86,6 +86,12 @@ impl Strategy {
     pub fn home(self) -> Option<RegionId> {
         self.leader_follower().map(|settings| settings.home)
     }
+
+    /// The same strategy at `home`, if there is one and the strategy has a home.
+    pub(crate) fn with_home(self, home: Option<RegionId>) -> Self {
+        let both = self.leader_follower().zip(home);
+        both.map_or(self, |(it, home)| Self::LeaderFollower(LeaderFollower { home, ..it }))
+    }
 }
 
 /// The name of a group of tables. It follows the rules of a table's name.

@@ -7,7 +7,9 @@ use tombolo_datatypes::{DataType, Fields, OperationError, TableFeature};
 use tombolo_resolvers::ResolverKind;
 
 use crate::leader::WriteRefusal;
-use crate::{Consistency, LeaderFollower, Reign, Schema, Strategy, TableId, TableName};
+use crate::{
+    Consistency, HomeDeclaration, LeaderFollower, Reign, Schema, Strategy, TableId, TableName,
+};
 
 /// The settings that a client requests for a table. Repeating a definition with an equal shape changes
 /// nothing.
@@ -85,6 +87,8 @@ pub struct TableDefinition {
     pub altered: Option<Dot>,
     /// The reign of its home. Its epoch outlives a change to another strategy.
     pub reign: Reign,
+    /// Its declared home, while another region acts as its home. [`Self::declared_home`] reads it.
+    pub declaration: Option<HomeDeclaration>,
     /// The strategy and consistency that it was created with, once either has changed.
     pub created_with: Option<(Strategy, Consistency)>,
     /// The schema that it was created with, once that has changed.
@@ -104,6 +108,7 @@ impl TableDefinition {
             shape,
             altered: None,
             reign,
+            declaration: None,
             created_with: None,
             created_schema: None,
             created_resolver: None,
@@ -169,7 +174,8 @@ impl TableDefinition {
         core::array::from_fn(|at| with(strategies[at / 3], [before, now, &unmoved][at % 3]))
     }
 
-    /// Returns true if a definition with `shape` is a repetition: of the table as it is, or as it was created.
+    /// Returns true if a definition with `shape` is a repetition: of the table as it is, as it is declared, or as it
+    /// was created.
     ///
     /// It may name any of the fields that were declared since, so a declaration stops no application from starting.
     pub fn is_repeated_by(&self, shape: &TableShape) -> bool {
@@ -184,10 +190,12 @@ impl TableDefinition {
                 Schema { fields: known.schema.fields.clone(), ..Schema::clone(&shape.schema) };
             known.is_like(&TableShape { schema: Arc::new(schema), ..shape.clone() })
         };
+        let mut known =
+            self.originals().into_iter().chain([present]).chain(self.shape_before_moves());
         let fields = &self.shape.schema.fields;
         fields.includes(&shape.schema.fields)
             && shape.schema.fields.includes(self.first_fields().unwrap_or(fields))
-            && self.originals().iter().chain([&present]).any(is_like_but_for_fields)
+            && known.any(|known| is_like_but_for_fields(&known))
     }
 
     /// Returns true if `replica` may write its items. With a home, only the holder of the open reign may.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tombolo_causality::{CollectFew as _, RegionId};
-use tombolo_replication::ItemKey;
+use tombolo_replication::{Catalog, ItemKey};
 use tombolo_resolvers::{Resolver, VisibleItem};
 use tombolo_storage::{StorageError, View};
 
@@ -23,6 +23,7 @@ impl World {
     pub(super) fn check_all(&mut self) {
         let members = Arc::clone(self.env.oracle.members());
         let mut digests = Vec::new();
+        let mut catalogs = Vec::new();
         let mut violations = Vec::new();
         (0..self.regions.len()).for_each(|region| self.follow(region));
         for region in &self.regions {
@@ -33,6 +34,7 @@ impl World {
                 .as_ref()
                 .and_then(|it| Some(it.follower.as_ref()?.views().load_full()));
             for view in [view].into_iter().chain(followed) {
+                catalogs.push(Arc::clone(view.catalog()));
                 match view.digest(None) {
                     Ok(digest) if members.contains(region.name) => digests.push(digest),
                     Ok(_) => {}
@@ -47,6 +49,7 @@ impl World {
             let detail = format!("equal version vectors have different digests: {digests:?}");
             violations.push((Invariant::I2.violated(detail), String::new()));
         }
+        violations.extend(check_declarations(&catalogs));
         for (client, number) in &self.refused {
             if self.env.oracle.was_done(*client, *number) {
                 let detail = format!("request {number} of client {client} was refused but applied");
@@ -79,6 +82,25 @@ impl World {
             self.env.record_path(PathKind::ConflictKept);
         }
     }
+}
+
+/// Checks that regions with the same version of a table agree on its declared home, however they got that version.
+fn check_declarations(catalogs: &[Arc<Catalog>]) -> Option<ItemViolation> {
+    let tables = catalogs.iter().flat_map(|catalog| catalog.iter());
+    let mut pairs = tables.flat_map(|ours| {
+        catalogs.iter().filter_map(move |other| Some((ours, other.by_id(&ours.id)?)))
+    });
+    // A disk that was put back may reuse a version, so the reigns must match too.
+    let (ours, theirs) = pairs.find(|(ours, theirs)| {
+        ours.altered == theirs.altered
+            && ours.reign == theirs.reign
+            && ours.declaration != theirs.declaration
+    })?;
+    let detail = format!(
+        "{} is declared as {:?} and as {:?}",
+        ours.name, ours.declaration, theirs.declaration
+    );
+    Some((Invariant::I2.violated(detail), String::new()))
 }
 
 fn unreadable(error: &StorageError) -> ItemViolation {

@@ -8,6 +8,7 @@ mod bounded_counters;
 mod changes;
 mod changing_quorums;
 mod claims;
+mod declared_home;
 mod documents;
 mod encoded_items;
 mod expiry;
@@ -430,6 +431,7 @@ fn every_golden_file_is_checked() {
     let names = names.chain(requests::responses().into_iter().map(|(name, _)| name));
     let names = names.chain([listeners::NAME, changing_quorums::NAME]).chain(tunnels::NAMES);
     let names = names.chain(protocol_6::NAMES).chain(claims::NAMES);
+    let names = names.chain([declared_home::NAME]);
     let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES).chain(texts::NAMES);
     let names = names.chain(expiry::NAMES).chain([sub_batches::NAME]);
     let names = names.chain(pages::NAMES).chain(redis::NAMES).chain(relative::NAMES);

@@ -1,4 +1,4 @@
-//! The tables of a group share one strategy and one reign, so one change can write them all.
+//! The tables of a group share one strategy, one declared home and one reign, so one change can write them all.
 //!
 //! A step of any of them is a step of all, in one catalog change. They end an epoch at the same sequence and
 //! with the same cut, so a failover keeps or voids a transaction as a whole. Each table keeps its own list of
@@ -8,11 +8,9 @@
 
 use std::sync::Arc;
 
-use tombolo_causality::RegionId;
-
 use super::{Reconfiguration, Reign, Takeover};
 use crate::leader::WriteRefusal;
-use crate::{Catalog, LeaderFollower, Strategy, TableDefinition, TableGroupName};
+use crate::{Catalog, TableDefinition, TableGroupName};
 
 /// The most tables of a group. This limit and the next two let their definitions fit one agreed change.
 const GROUP_TABLES_MAX: usize = 16;
@@ -100,19 +98,21 @@ impl Catalog {
 
     /// Gives a new table the reign of its group, if that has tables.
     ///
-    /// The table may name a home with which one of them was created. So an application can define it after
-    /// a failover.
+    /// The table may name their declared home, or one with which one of them was created. So an application can
+    /// define it after a failover.
     pub(crate) fn adopt_reign(&self, table: &mut TableDefinition) -> Result<(), WriteRefusal> {
         let others = self.others_of(table);
         let Some(first) = others.first() else { return Ok(()) };
         let requested = table.shape.strategy;
         let shared = first.shape.strategy;
-        if others.iter().any(|it| it.original().strategy.home() == requested.home()) {
-            table.shape.strategy = with_home(requested, shared.home());
+        let known = others.iter().map(TableDefinition::original).chain(first.shape_before_moves());
+        if known.map(|shape| shape.strategy.home()).any(|home| home == requested.home()) {
+            table.shape.strategy = requested.with_home(shared.home());
         }
         check_strategy(table, first)?;
         table.created_with = (requested != shared).then_some((requested, table.shape.consistency));
         table.reign = Reign { ends: Vec::new(), forgotten: 0, ..first.reign.clone() };
+        table.declaration = first.declaration;
         check_size(table, &others)
     }
 
@@ -131,11 +131,13 @@ impl Catalog {
             end.cut = None;
         }
         let mut next = table.reconfigured(change.clone())?;
+        next.declaration = self.declaration_after(table, &change, next.shape.strategy.home());
         if next.group() == table.group() {
             for other in &mut others {
                 if let Some(step) = change.clone().shared_with(other) {
                     *other = other.reconfigured(step)?;
                 }
+                other.declaration = next.declaration;
             }
         } else if others.is_empty() {
             others = self.others_of(&next);
@@ -143,7 +145,7 @@ impl Catalog {
         } else {
             refuse(table, TableGroupRule::Shared)?;
         }
-        if matches!(change, Reconfiguration::Strategy(..) | Reconfiguration::Schema { .. }) {
+        if change.strategy().is_some() || matches!(change, Reconfiguration::Schema { .. }) {
             check_size(&next, &others)?;
         }
         others.insert(0, next);
@@ -155,7 +157,7 @@ impl Reconfiguration {
     /// Returns the part of this change that concerns `other`, a further table of the group.
     fn shared_with(mut self, other: &TableDefinition) -> Option<Self> {
         match &mut self {
-            Self::Strategy(..) | Self::Schema { .. } => {
+            Self::Strategy(..) | Self::Schema { .. } | Self::Declare(_) => {
                 return self.strategy().map(|strategy| Self::Strategy(strategy, None));
             }
             // The epochs that end differ if a table is joining.
@@ -179,17 +181,13 @@ fn join(table: &mut TableDefinition, others: &mut [TableDefinition]) -> Result<(
     if table.reign.takeover.is_some() || !table.reign.is_served_like(&first.reign) {
         return refuse(table, TableGroupRule::OtherReign);
     }
+    table.declaration = first.declaration;
     let latest = table.reign.epoch.max(first.reign.epoch);
     for member in others.iter_mut().chain([table]) {
         member.reign.epoch = latest;
         member.reign.begin(home, Takeover::Planned);
     }
     Ok(())
-}
-
-fn with_home(strategy: Strategy, home: Option<RegionId>) -> Strategy {
-    let both = strategy.leader_follower().zip(home);
-    both.map_or(strategy, |(it, home)| Strategy::LeaderFollower(LeaderFollower { home, ..it }))
 }
 
 fn check_strategy(table: &TableDefinition, member: &TableDefinition) -> Result<(), WriteRefusal> {

@@ -25,6 +25,9 @@ pub enum Reconfiguration {
         /// The default consistency.
         consistency: Option<Consistency>,
     },
+    /// Makes that change of the strategy or the schema, and declares the acting home. Alone, it would keep the
+    /// declared one.
+    Declare(Box<Self>),
     /// Begins a takeover by that region.
     Home(RegionId, Takeover),
     /// Completes the takeover.
@@ -56,6 +59,7 @@ impl Reconfiguration {
         match self {
             Self::Strategy(strategy, _) => Some(*strategy),
             Self::Schema { strategy, .. } => *strategy,
+            Self::Declare(change) => change.strategy(),
             Self::Home(..)
             | Self::Open(_)
             | Self::Depose(..)
@@ -66,7 +70,7 @@ impl Reconfiguration {
 }
 
 impl TableDefinition {
-    /// The table after `change`, without regard to its group.
+    /// The table after `change`, without regard to its group and its declared home.
     pub fn reconfigured(&self, change: Reconfiguration) -> Result<Self, WriteRefusal> {
         let mut table = self.clone();
         let settings = self.shape.strategy.leader_follower().ok_or(WriteRefusal::NoHome);
@@ -85,6 +89,7 @@ impl TableDefinition {
                     table.created_schema.get_or_insert(before);
                 }
             }
+            Reconfiguration::Declare(change) => return self.reconfigured(*change),
             Reconfiguration::Home(home, takeover) => {
                 let settings = settings?;
                 if takeover != Takeover::Planned {

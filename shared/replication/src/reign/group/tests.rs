@@ -9,8 +9,8 @@ use crate::fixtures::{region, replica};
 use crate::leader::{Applier, Leader, ReignStep, TableCommand, TableOperation};
 use crate::tentative::Fate;
 use crate::{
-    Acks, Body, Change, Consistency, Cut, IndexDefinition, Opening, Redundancy, ReignEnd, Schema,
-    TableName, TableShape,
+    Acks, Body, Change, Consistency, Cut, IndexDefinition, LeaderFollower, Opening, Redundancy,
+    ReignEnd, Schema, Strategy, TableName, TableShape,
 };
 
 const COPIES: Redundancy = Redundancy { copies: 3, members: 3 };
