@@ -25,6 +25,9 @@ pub struct HomeBody {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub group_tables: Vec<String>,
     pub home: String,
+    /// The home that the table's definition or an alteration has named. A move does not change it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub declared_home: Option<String>,
     pub epoch: u32,
     /// `serving`, `taking_over`, or `unavailable` if writes through this region cannot be confirmed.
     pub state: String,

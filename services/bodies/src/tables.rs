@@ -38,6 +38,9 @@ pub struct TableBody {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub indexes: BTreeMap<String, IndexBody>,
     pub consistency: String,
+    /// The home that its definition or an alteration has named. A failover changes only `strategy.home`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub declared_home: Option<String>,
     /// The term of its home region. It rises with each takeover.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub epoch: Option<u32>,
@@ -181,6 +184,18 @@ impl TableBody {
     pub fn home(&self) -> Option<&str> {
         match &self.strategy {
             StrategyBody::LeaderFollower { home, .. } => Some(home),
+            _ => None,
+        }
+    }
+
+    /// Returns its declared home, if another region acts as its home.
+    pub fn away_from(&self) -> Option<&str> {
+        self.declared_home.as_deref().filter(|declared| self.home() != Some(declared))
+    }
+
+    pub fn group(&self) -> Option<&str> {
+        match &self.strategy {
+            StrategyBody::LeaderFollower { group, .. } => group.as_deref(),
             _ => None,
         }
     }

@@ -186,6 +186,7 @@ fn home_body(cx: &ApiContext, grants: &Grants, report: HomeReport) -> Result<Hom
     let members = members.map(|member| member.name.to_string());
     let versions = VersionEncoder::local(&cx.region);
     let stranded = stranded.into_iter().map(|write| stranded_write_body(write, &table, &versions));
+    let declared_home = table.declared_home(Some(&cx.region.cluster().members()));
     let state = match (table.reign.takeover, &reason) {
         (Some(_), _) => "taking_over",
         (None, Some(_)) => "unavailable",
@@ -196,6 +197,7 @@ fn home_body(cx: &ApiContext, grants: &Grants, report: HomeReport) -> Result<Hom
         group: table.group().map(|group| group.to_string()),
         group_tables: members.filter(|name| grants.may_see_definition(name)).collect(),
         home: home.to_string(),
+        declared_home: declared_home.map(|region| region.to_string()),
         epoch: table.reign.epoch,
         state: state.to_owned(),
         reason,

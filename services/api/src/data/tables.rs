@@ -17,7 +17,7 @@ use tombolo_replication::access::Scope;
 use tombolo_replication::leader::{Condition, TableCommand, TableOperation, WriteRefusal};
 use tombolo_replication::request::ErrorCode;
 use tombolo_replication::{
-    Consistency, FunctionName, Strategy, TableDefinition, TableName, Takeover,
+    Consistency, FunctionName, Membership, Strategy, TableDefinition, TableName, Takeover,
 };
 
 use self::tag::RegionsTag;
@@ -33,7 +33,11 @@ use crate::request::definition::strategy::{check_group, strategy_body};
 use crate::request::guarantees;
 use crate::request::idempotency::IDEMPOTENCY_KEY;
 
-fn table_body(table: &TableDefinition, regions: &[&str]) -> TableBody {
+fn table_body(
+    table: &TableDefinition,
+    regions: &[&str],
+    members: Option<&Membership>,
+) -> TableBody {
     let schema = &table.shape.schema;
     let indexes = schema.indexes.iter().map(|(name, index)| {
         (name.clone(), IndexBody { fields: index.fields.iter().map(ToString::to_string).collect() })
@@ -46,6 +50,7 @@ fn table_body(table: &TableDefinition, regions: &[&str]) -> TableBody {
         resolver: table.shape.resolver.name().to_owned(),
         function: schema.function.as_ref().map(FunctionName::to_string),
         strategy: strategy_body(table.shape.strategy, regions.len()),
+        declared_home: table.declared_home(members).map(|region| region.to_string()),
         epoch: table.shape.strategy.home().map(|_| table.reign.epoch),
         deposed: table.reign.deposed.iter().map(ToString::to_string).collect(),
         warning: match table.shape.strategy {
@@ -75,7 +80,9 @@ pub(crate) async fn list(
 
     let regions = cx.regions();
     let regions = names(&regions);
-    let mut tables: Vec<_> = view.tables().map(|table| table_body(table, &regions)).collect();
+    let members = cx.region.cluster().members();
+    let mut tables: Vec<_> =
+        view.tables().map(|table| table_body(table, &regions, Some(&members))).collect();
     tables.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(cx.responses.serialize(StatusCode::OK, &TablesBody { tables }))
 }
@@ -175,11 +182,12 @@ enum CallKind {
     Definition,
     /// It belongs to a PATCH, so its meaning depends on the table.
     Alteration,
-    /// The call repeats the definition that created the table.
+    /// The call repeats the definition that created the table, or the one that it has moved away from.
     Repetition,
 }
 
-/// Returns true if `text` created the table `name`, and the table or the members have changed since.
+/// Returns true if `text` created the table `name` or names its declared home, and the table or the members have
+/// changed since.
 fn repeats_original(cx: &ApiContext, name: &TableName, text: &JsonText) -> bool {
     let view = cx.region.data().view();
     let members = cx.region.cluster().members();
@@ -188,8 +196,9 @@ fn repeats_original(cx: &ApiContext, name: &TableName, text: &JsonText) -> bool 
             && (table.altered.is_some() || members.epoch() > 0)
             && table
                 .originals()
-                .iter()
-                .any(|it| definition::original::is_given_by(text, it, &members))
+                .into_iter()
+                .chain(table.shape_before_moves())
+                .any(|it| definition::original::is_given_by(text, &it, &members))
     })
 }
 
@@ -270,7 +279,7 @@ fn respond(
     let regions = names(&regions);
     let tag = RegionsTag::new(&regions).tag(&table.version())?;
     let warning = warning.map(|warning| warning.to_string());
-    let mut body = table_body(table, &regions);
+    let mut body = table_body(table, &regions, Some(&cx.region.cluster().members()));
     body.warning = warning.clone().or(body.warning);
     let response = with_warnings(cx.responses.serialize(status, &body), warning.as_slice());
     Ok(with_etag(response, &tag))

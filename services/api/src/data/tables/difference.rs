@@ -71,7 +71,7 @@ pub(super) fn compare(
     let regions = names(cluster);
     let side = |shape: TableShape| {
         let table = TableDefinition::new(table.id, table.name.clone(), shape);
-        Side { json: json!(table_body(&table, &regions)), shape: table.shape }
+        Side { json: json!(table_body(&table, &regions, None)), shape: table.shape }
     };
     let sides = Sides {
         first: side(table.original()),

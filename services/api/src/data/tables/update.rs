@@ -3,11 +3,13 @@
 //! This region fills in the others from its own catalog, which may have missed a failover. So the change
 //! is decided on the condition that the table is still the same, and is worked out again if it is not.
 
+use serde_json::Value;
+use tombolo_causality::RegionId;
 use tombolo_datatypes::JsonText;
 use tombolo_region::{ConfirmationScope, SubmitError, TableAnswer, TableError};
-use tombolo_replication::TableDefinition;
 use tombolo_replication::access::{Grants, Scope};
 use tombolo_replication::leader::{Condition, TableCommand, TableOperation, WriteRefusal};
+use tombolo_replication::{Reconfiguration, TableDefinition};
 
 use crate::problem::Problem;
 use crate::request::context::ApiContext;
@@ -27,6 +29,7 @@ pub(super) async fn alter(
     for _ in 0..ATTEMPTS_MAX {
         let table = region.data().view().catalog().by_name(requested.name.as_str()).cloned();
         let operation = alteration::parse(body, table.as_ref().map(|it| &it.shape), &cx.regions())?;
+        let operation = declaring(operation, table.as_deref(), body);
         let mut command = TableCommand { operation, ..requested.clone() };
         let TableOperation::Reconfigure(change) = &command.operation else {
             return Ok(region.cluster().call_table(command, ConfirmationScope::Everywhere).await?);
@@ -48,6 +51,26 @@ pub(super) async fn alter(
         region.cluster().call_table(check, ConfirmationScope::Here).await?;
     }
     Err(SubmitError::Overloaded.into())
+}
+
+/// Lets `operation` declare the acting home of a table that is away, if `body` names that home. A body that omits
+/// the home gives the same strategy, but keeps the declared one.
+fn declaring(
+    operation: TableOperation,
+    table: Option<&TableDefinition>,
+    body: &JsonText,
+) -> TableOperation {
+    let away = table.filter(|table| table.declaration.is_some());
+    let is_named = |home: RegionId| {
+        let body = serde_json::from_str::<Value>(body.as_str());
+        body.is_ok_and(|body| body["strategy"]["home"] == home.as_str())
+    };
+    match (operation, away.and_then(|table| table.shape.strategy.home())) {
+        (TableOperation::Reconfigure(change), Some(acting)) if is_named(acting) => {
+            TableOperation::Reconfigure(Box::new(Reconfiguration::Declare(change)))
+        }
+        (operation, _) => operation,
+    }
 }
 
 /// Returns the condition that `table` keeps its version and meets the client's condition.

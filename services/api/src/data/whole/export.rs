@@ -2,6 +2,8 @@
 //!
 //! It is a `POST` because its cursor may hold the name of a Redis element, which can exceed any URL.
 
+use std::sync::Arc;
+
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Deserialize;
@@ -50,7 +52,10 @@ pub(crate) async fn answer(
     };
     // The session may still bring the table.
     let view = request.client(cx, &body).view(Some(&name), None, guarantees).await?;
-    let table = view.table(&name)?.clone();
+    let table = view.table(&name)?;
+    // The exported definition names the declared home.
+    let shape = table.declared_shape(Some(&cx.region.cluster().members()));
+    let table = Arc::new(TableDefinition { shape, ..TableDefinition::clone(table) });
     drop(view);
 
     if is_more_than_value(table.shape.data_type) {

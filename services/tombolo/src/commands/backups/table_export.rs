@@ -61,7 +61,8 @@ pub(super) fn write(
     };
     print_note(&format!("restoring {name} as of {taken_at}"));
     let written = with_spinner("reading the table", || {
-        let definition = tombolo_api::bodies::write_definition(&table.shape)?.parse()?;
+        let shape = table.declared_shape(view.catalog().members().map(|members| &**members));
+        let definition = tombolo_api::bodies::write_definition(&shape)?.parse()?;
         let source = view.catalog().function_of(table).map(|function| function.source.to_string());
         let header = ExportHeader::new(name, definition, source);
         let out = BufWriter::new(File::create(file)?);
