@@ -50,3 +50,24 @@ def check_doctor(release: Release, region: Region, is_mixed: bool) -> None:
         return None if "examined 3 regions" in report.stdout and ("(versions)" in report.stdout) == is_mixed else report
 
     until("the doctor tells whether the releases differ", wrong)
+
+
+def declare_homes(regions: list[Region], tables: list[str], home: str) -> None:
+    """Moves during the upgrade may have changed the declared homes, so the manual declares them again."""
+    for table in tables:
+        regions[0].call("PATCH", table, {"strategy": {"mode": "leader_follower", "home": home}})
+        for region in regions:
+            report = region.admin("GET", f"{table}/home")
+            expect(f"the declared home of {table} at {region.name}", report["declared_home"], home)
+
+
+def move_back(release: Release, region: Region, tables: list[str], home: str) -> None:
+    command = [str(release.binary), "failover", "--back"]
+    variables = region.site.command_environment(region.name)
+
+    def failure() -> object:
+        run = subprocess.run(command, env=variables, capture_output=True, text=True, check=False, timeout=TIMEOUT_S)
+        return run if run.returncode else None
+
+    until("the tables move back", failure)
+    wait_for_homes(region, tables, [home])

@@ -55,9 +55,11 @@ class Scenario:
         self.upgrade_and_go_back()
         for nth in range(len(self.regions)):
             self.upgrade(nth)
+        operations.declare_homes(self.regions, tables.HOME_TABLES, tables.HOME)
         print("writing the large items, until every region stores pages", flush=True)
         self.large_items.write_until_paged(self.regions)
         self.lose_home()
+        operations.move_back(self.new, self.regions[0], tables.HOME_TABLES, tables.HOME)
         load.stop(self.clients)
         writers = [*self.clients, self.retired]
         self.compare(writers)

@@ -11,9 +11,10 @@ def home_strategy(home: str) -> dict[str, object]:
     return {"mode": "leader_follower", "home": home, "acks": "semi_sync", "failover_after_ms": 10_000}
 
 
+HOME = "b"
 STRATEGIES: dict[str, object] = {
     "multi": {"mode": "multi_leader"},
-    "home": home_strategy("b"),
+    "home": home_strategy(HOME),
     "quorum": {"mode": "quorum", "preset": "balanced"},
 }
 FIELDS = {

@@ -119,7 +119,8 @@ checks! {
             list"
     Tables("tables")
         running: "a table that [has lost its home or followers](#a-lost-home), or has fewer copies \
-            than usual; [two tables of one name](tables.md#two-tables-of-one-name). \
+            than usual; [two tables of one name](tables.md#two-tables-of-one-name); as a notice, a \
+            table that is away from its [declared home](failover.md#the-declared-home). \
             While the asked region reaches all others, also a table that would \
             stop with the loss of one region: through a home without automatic failover, \
             `sync`, a quorum of all, too few voters or a single copy"

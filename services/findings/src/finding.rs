@@ -51,6 +51,8 @@ pub enum Severity {
     Error,
     /// Something will fail, or would in an outage.
     Warning,
+    /// Nothing fails, but an operator has a step left. A script that waits for a healthy cluster goes on.
+    Notice,
 }
 
 /// A step that mends a finding.
@@ -68,7 +70,7 @@ pub struct Remedy {
 pub enum RemedyAction {
     /// The region `at` resumes its link to `peer`.
     Resume { at: String, peer: String },
-    /// The home of `table` moves `to` a region. The `kind` is `unplanned` or `forced`.
+    /// The home of `table` moves `to` a region. The `kind` is `planned`, `unplanned` or `forced`.
     FailOver { table: String, to: String, kind: &'static str },
     /// All tables of one home move.
     FailOverAll,
@@ -157,6 +159,7 @@ impl Severity {
         match self {
             Self::Error => "error",
             Self::Warning => "warning",
+            Self::Notice => "notice",
         }
     }
 }

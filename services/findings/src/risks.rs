@@ -2,6 +2,7 @@
 //! console lists them apart from its alarms.
 
 mod backups;
+mod homes;
 mod nodes;
 pub(crate) mod survival;
 
@@ -17,7 +18,7 @@ use crate::status::{ClusterStatus, RegionReport};
 /// These releases have no `GET /v1/capacity`.
 const RELEASES_WITHOUT_CAPACITY: [&str; 3] = ["0.1.0", "0.2.0", "0.3.0"];
 
-/// Returns every risk that `status` shows. All of them are warnings.
+/// Returns every risk that `status` shows. They are warnings, except for the notices on homes.
 pub fn risks(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding> {
     let mut risks = missing_reports(status);
     risks.extend(status.reports.iter().filter_map(missing_capacity));
@@ -29,6 +30,7 @@ pub fn risks(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding> {
     risks.extend(backups::check(status));
     risks.extend(settings(status));
     risks.extend(survival::check(status, tables));
+    risks.extend(tables.iter().filter_map(|table| homes::check(status, table)));
     risks
 }
 

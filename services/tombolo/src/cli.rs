@@ -127,6 +127,7 @@ pub(crate) enum CliCommand {
     ///
     /// Without --to, show the home and any stranded writes, which a former home did not replicate in time.
     /// With --to alone, make a planned switchover: the current home hands over all its writes.
+    /// With --back, make planned switchovers to the declared homes, as after a rolling restart.
     Failover(Failover),
     /// List, pause, resume and resync the replication links to other regions.
     Links(LinksArgs),
@@ -316,6 +317,15 @@ mod tests {
         });
         assert_eq!(create, define);
         assert!(help("tables").contains(": create]"));
+    }
+
+    #[test]
+    fn a_move_back_is_planned_and_names_no_region() {
+        assert_eq!(refused(&["failover", "--back"]), None);
+        assert_eq!(refused(&["failover", "--back", "t", "--dry-run"]), None);
+        for option in ["--to=b", "--from=a", "--unplanned", "--force", "--restore=c"] {
+            assert_eq!(refused(&["failover", "--back", option]), Some(ErrorKind::ArgumentConflict));
+        }
     }
 
     #[test]

@@ -73,6 +73,16 @@ pub(crate) enum CliError {
     /// An examination has findings, which are already printed.
     #[error("found {errors} and {warnings}")]
     Unhealthy { errors: String, warnings: String },
+    /// A move back has failed for a table or a space. The causes are already printed.
+    #[error(
+        "some tables may still be away from their declared homes; mend the causes above, and repeat the command"
+    )]
+    NotMovedBack {
+        /// The largest exit code of the failures.
+        code: u8,
+    },
+    #[error("this region's release knows no declared homes; complete the upgrade first")]
+    NoDeclaredHomes,
     /// An explained call would be refused. The reason is already printed.
     #[error("the call would be refused (forbidden)")]
     WouldBeRefused,
@@ -287,6 +297,7 @@ impl CliError {
             Self::PartialLoad { code, .. }
             | Self::PartialDryRun { code, .. }
             | Self::Stopped { code, .. }
+            | Self::NotMovedBack { code }
             | Self::Reported { code } => *code,
             _ => 1,
         }

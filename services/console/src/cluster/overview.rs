@@ -19,7 +19,7 @@ use crate::context::Context;
 use crate::format;
 use crate::view::{NavSection, PageResult, Rendered};
 
-/// The page lists this many risks, and counts the rest.
+/// The page lists this many risks and this many notices, and counts the rest.
 const RISKS_LISTED: usize = 20;
 
 /// The panel shows this many rows, and any further ones that warn. The others are folded away.
@@ -32,6 +32,7 @@ struct OverviewPage<'a> {
     status: ClusterStatus,
     alarms: Vec<Finding>,
     risks: Vec<Finding>,
+    notices: Vec<Finding>,
     /// The spaces of which only the copies' states are known.
     unexamined: Vec<String>,
     capacity: CapacityPanel,
@@ -45,10 +46,12 @@ pub(super) async fn show(cx: &Context) -> PageResult {
     let others = alarms::other_spaces(cx, &status);
     let Survey { alarms, risks } = Survey::new(&status, &tables, &others);
     let alarms = tombolo_findings::by_cause(alarms);
+    let (notices, risks) =
+        risks.into_iter().partition(|it| it.severity == tombolo_findings::Severity::Notice);
     let names = status.other_spaces().map(|space| space.name.clone());
     let unexamined = names.filter(|name| others.iter().all(|other| other.name != *name)).collect();
     let capacity = CapacityPanel::new(&status);
-    let page = OverviewPage { cx, status, alarms, risks, unexamined, capacity, counts };
+    let page = OverviewPage { cx, status, alarms, risks, notices, unexamined, capacity, counts };
     Rendered::page(NavSection::Overview, "Overview", &page).map(Rendered::live)
 }
 
@@ -67,6 +70,14 @@ impl OverviewPage<'_> {
 
     fn listed_risks(&self) -> &[Finding] {
         self.risks.get(..RISKS_LISTED).unwrap_or(&self.risks)
+    }
+
+    fn counted_notices(&self) -> String {
+        format::counted(self.notices.len() as u64, "notice")
+    }
+
+    fn listed_notices(&self) -> &[Finding] {
+        self.notices.get(..RISKS_LISTED).unwrap_or(&self.notices)
     }
 
     fn reachable(&self) -> usize {

@@ -25,6 +25,7 @@ impl Tone for Severity {
         match self {
             Self::Error => "bad",
             Self::Warning => "warn",
+            Self::Notice => "",
         }
     }
 }

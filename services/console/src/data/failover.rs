@@ -160,6 +160,8 @@ pub(super) async fn show(cx: &Context) -> PageResult {
     // The home comes last. A forced move to it ends a stuck takeover, or deposes absent followers.
     let others = table.regions.iter().map(String::as_str).filter(|region| *region != home);
     let suggested = if cx.region() == home { "" } else { cx.region() };
+    let suggested =
+        table.away_from().filter(|_| links.trouble(table).is_none()).unwrap_or(suggested);
     let regions = choices(others.chain([home]), plan.map_or(suggested, |plan| plan.to));
     let kind = plan.map_or(links.kinds(home)[0], |plan| plan.kind);
     let cursor = cx.param("cursor").unwrap_or_default();

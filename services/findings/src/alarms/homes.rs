@@ -114,7 +114,7 @@ fn failover_from(
     }
 }
 
-fn is_fit(region: &RegionBody) -> bool {
+pub(crate) fn is_fit(region: &RegionBody) -> bool {
     region.is_member && !region.catching_up && region.impairment.is_none()
 }
 

@@ -119,3 +119,26 @@ fn a_refused_move_is_offered_a_failover_only_if_the_home_is_lost_and_at_fault() 
     assert_eq!(remedy(&["b", "c"], "home_unavailable", "b"), None);
     assert_eq!(remedy(&[], "home_unavailable", "c"), None);
 }
+
+#[test]
+fn a_table_away_from_a_fit_declared_home_gets_a_notice_with_both_remedies() {
+    let notices = |cluster, declared: &str| {
+        let mut table = table("t", "b", "semi_sync");
+        table.declared_home = Some(declared.to_owned());
+        let all = findings(cluster, &[table]).into_iter();
+        let notices = all.filter(|finding| finding.severity == Severity::Notice);
+        notices.flat_map(|finding| [finding.problem.clone(), finding.remedy()]).collect::<Vec<_>>()
+    };
+    let expected = [
+        "table t has its home in b, away from its declared home c",
+        "To keep it there, run `tombolo tables alter t --home b`. Otherwise move it back. \
+         To do so, run `tombolo failover --back t --admin-url http://a:2`.",
+    ];
+    assert_eq!(notices(healthy(&NAMES), "c"), expected);
+
+    assert!(notices(healthy(&NAMES), "b").is_empty());
+    let catching_up = super::changed(&[("/2/region", &json!({"catching_up": true}))]);
+    for cluster in [without(&NAMES, &["c"]), without(&NAMES, &["b"]), catching_up] {
+        assert!(notices(cluster, "c").is_empty());
+    }
+}

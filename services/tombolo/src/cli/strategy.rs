@@ -14,7 +14,7 @@ pub(crate) struct StrategyArgs {
     /// it.
     #[arg(long = "strategy", value_name = "MODE|JSON", help_heading = HEADING)]
     pub(crate) mode: Option<String>,
-    /// Leader-follower: the region that accepts the writes.
+    /// Leader-follower: the region that accepts the writes. It becomes the declared home too.
     #[arg(long, value_name = "REGION", help_heading = HEADING)]
     pub(crate) home: Option<String>,
     /// Leader-follower: a group of tables that move together, so that one transaction can write them all.
@@ -57,18 +57,22 @@ fn delay_or_off(text: &str) -> Result<Value, &'static str> {
 
 /// The tables whose home to show or move.
 #[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
 pub(crate) struct Failover {
     /// A leader-follower table.
-    #[arg(required_unless_present = "from")]
+    #[arg(required_unless_present_any = ["from", "back"])]
     pub(crate) table: Option<String>,
     /// Move all tables whose home is this region.
     #[arg(long, value_name = "REGION", conflicts_with = "table", requires = "to")]
     pub(crate) from: Option<String>,
     /// The region that becomes the new home.
-    #[arg(long, value_name = "REGION")]
+    #[arg(long, value_name = "REGION", group = "destination")]
     pub(crate) to: Option<String>,
+    /// Move the table, or all tables, back to their declared homes: in all spaces, unless --space names one.
+    #[arg(long, group = "destination", conflicts_with_all = ["from", "unplanned", "force", "restore"])]
+    pub(crate) back: bool,
     /// Show what would happen, and change nothing.
-    #[arg(long, requires = "to")]
+    #[arg(long, requires = "destination")]
     pub(crate) dry_run: bool,
     /// Fail over without the current home. Its unreplicated writes are stranded: missing until it returns.
     #[arg(long, requires = "to")]
@@ -78,6 +82,6 @@ pub(crate) struct Failover {
     #[arg(long, requires = "to")]
     pub(crate) force: bool,
     /// Repeat a write that a failover discarded (EFFECT void). `tombolo failover TABLE` lists its CHANGE.
-    #[arg(long, value_name = "CHANGE", conflicts_with_all = ["to", "from"])]
+    #[arg(long, value_name = "CHANGE", conflicts_with_all = ["to", "from", "dry_run"])]
     pub(crate) restore: Option<String>,
 }

@@ -10,8 +10,8 @@ mod stopped;
 mod stored_copies;
 
 use serde_json::{Value, json};
-use tombolo_findings::Finding;
 use tombolo_findings::format::{counted, list};
+use tombolo_findings::{Finding, Severity};
 
 use super::CommandContext;
 use crate::cli::{Doctor, OutputFormat};
@@ -58,6 +58,10 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Doctor) -> Result<(),
         (None, several) => format!("{subject}, and the spaces {}", list(several)),
     };
     findings.sort_by_key(|finding| (finding.severity, finding.check.name()));
+    let count = |severity| findings.iter().filter(|it| it.severity == severity).count() as u64;
+    let errors = count(Severity::Error);
+    let warnings = count(Severity::Warning);
+    let is_healthy = errors + warnings == 0;
     if cx.printer.format == OutputFormat::Json {
         let findings: Vec<_> = findings.iter().map(to_json).collect();
         cx.printer.line(&json!({"examined": subject, "findings": findings}).to_string())?;
@@ -67,16 +71,15 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Doctor) -> Result<(),
             let heading = format!("{} ({}): {}", severity.name(), check.name(), plain(problem));
             cx.printer.line(&format!("{heading}\n  {}\n", plain(&finding.remedy())))?;
         }
-        let verdict = if findings.is_empty() { ": nothing is wrong" } else { "" };
+        let verdict = if is_healthy { ": nothing is wrong" } else { "" };
         cx.printer.line(&format!("examined {}{verdict}", plain(&subject)))?;
     }
-    if findings.is_empty() {
+    if is_healthy {
         return Ok(());
     }
-    let errors = findings.iter().filter(|finding| finding.is_error()).count();
     Err(CliError::Unhealthy {
-        errors: counted(errors as u64, "error"),
-        warnings: counted((findings.len() - errors) as u64, "warning"),
+        errors: counted(errors, "error"),
+        warnings: counted(warnings, "warning"),
     })
 }
 

@@ -1,6 +1,7 @@
 //! `tombolo failover`: shows or moves the home of a leader-follower table, or moves all tables of a home.
 
 mod advice;
+mod back;
 mod restore;
 
 use std::collections::BTreeSet;
@@ -15,7 +16,10 @@ use crate::failure::CliError;
 use crate::output::{Grid, brief, plain};
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(), CliError> {
-    let Failover { table, from, to, dry_run, unplanned, force, restore } = arguments;
+    let Failover { table, from, to, back, dry_run, unplanned, force, restore } = arguments;
+    if *back {
+        return back::run(cx, arguments).map_err(|failure| advice::add(cx, arguments, failure));
+    }
     let admin = cx.options.admin();
     let kind = if *unplanned || *force { "unplanned" } else { "planned" };
     let home = |table| RestTarget::table(table).segment("home");

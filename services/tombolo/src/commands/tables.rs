@@ -166,13 +166,15 @@ fn print_rows(cx: &mut CommandContext<'_>, tables: &[TableBody]) -> Result<(), C
         "HISTORY",
         "BYTES MAX",
         "REGIONS",
+        "DECLARED HOME",
     ];
     let mut grid = Grid::new(names)
         .optional("FUNCTION")
         .optional("TTL")
         .optional("CONFLICT RETENTION")
         .optional("HISTORY")
-        .optional("BYTES MAX");
+        .optional("BYTES MAX")
+        .optional("DECLARED HOME");
     for table in tables {
         let TableBody { name, r#type, resolver, consistency, .. } = table;
         let function = table.function.clone().unwrap_or_default();
@@ -184,6 +186,7 @@ fn print_rows(cx: &mut CommandContext<'_>, tables: &[TableBody]) -> Result<(), C
             retention_ms.map(|ms| TimeToLive::Millis(ms).to_string()).unwrap_or_default();
         let history = if table.keep_history { "kept" } else { "" }.to_owned();
         let bound = table.bytes_max.map(|bytes| bytes.to_string()).unwrap_or_default();
+        let declared_home = table.away_from().unwrap_or_default().to_owned();
         let cells = [
             name,
             r#type,
@@ -196,6 +199,7 @@ fn print_rows(cx: &mut CommandContext<'_>, tables: &[TableBody]) -> Result<(), C
             &history,
             &bound,
             &regions,
+            &declared_home,
         ];
         grid.row(cells.map(|cell| plain(cell)));
     }

@@ -1,6 +1,7 @@
 //! Tests leader-follower tables, quorum tables and global claims through the API.
 
 mod claims;
+mod declared_homes;
 mod doubles;
 mod entries;
 mod failover;

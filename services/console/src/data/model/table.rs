@@ -63,13 +63,6 @@ impl Table {
         self.r#type.parse().map_or("JSON", DataType::accepted_values)
     }
 
-    pub(crate) fn group(&self) -> Option<&str> {
-        match &self.strategy {
-            StrategyBody::LeaderFollower { group, .. } => group.as_deref(),
-            _ => None,
-        }
-    }
-
     /// The default time to live in words.
     pub(crate) fn ttl(&self) -> Option<String> {
         self.ttl_ms.map(format::duration_ms)

@@ -19,8 +19,9 @@ const DEFINITION: [&str; 4] = ["type", "resolver", "function", "consistency"];
 const LEADER_FOLLOWER: [&str; 5] = ["home", "group", "acks", "followers", "failover_after_ms"];
 const QUORUM: [&str; 4] = ["preset", "w", "r", "ordered"];
 
-/// `former_group` names the group that the table had, so that an empty field can leave it.
-const OTHERS: [&str; 8] = [
+/// `former_group` names the group that the table had, so that an empty field can leave it. `acting_home` is set
+/// while the table is away, so that an untouched field does not declare that home.
+const OTHERS: [&str; 9] = [
     "table",
     "name",
     "mode",
@@ -29,6 +30,7 @@ const OTHERS: [&str; 8] = [
     "conflict_retention_s",
     "bytes_max",
     "former_group",
+    "acting_home",
 ];
 
 /// The filled fields. `table` names a table to change, and `name` a new one.
@@ -53,6 +55,7 @@ impl TableForm {
             StrategyBody::LeaderFollower { home, group, acks, followers, .. } => vec![
                 ("mode", "leader_follower".to_owned()),
                 ("home", home.clone()),
+                ("acting_home", table.away_from().map(|_| home.clone()).unwrap_or_default()),
                 ("group", group.clone().unwrap_or_default()),
                 ("acks", acks.clone()),
                 ("followers", followers.map(|count| count.to_string()).unwrap_or_default()),
@@ -184,6 +187,7 @@ impl TableForm {
             _ => &[],
         };
         self.filled(names)
+            .filter(|(name, text)| *name != "home" || *text != self.get("acting_home"))
             .filter(|(name, _)| *name != "followers" || self.get("acks") == "semi_sync")
             .filter(|(name, _)| *name != "preset" || self.filled(&["w", "r"]).next().is_none())
     }
@@ -255,6 +259,13 @@ mod tests {
         let table = Table { body: serde_json::from_value(table).unwrap(), etag: String::new() };
         let body = TableForm::of(&table).unwrap().body().unwrap();
         assert_eq!(body, json!({"strategy": {"mode": "quorum", "w": 3, "r": 1, "ordered": false}}));
+    }
+
+    #[test]
+    fn the_acting_home_of_a_table_that_is_away_is_not_sent() {
+        let home = |fields| form(fields).body().unwrap()["strategy"]["home"].take();
+        assert_eq!(home("table=t mode=leader_follower home=b acting_home=b"), Value::Null);
+        assert_eq!(home("table=t mode=leader_follower home=c acting_home=b"), "c");
     }
 
     #[test]

@@ -7,7 +7,8 @@ use tombolo_datatypes::JsonText;
 use tombolo_replication::TableName;
 
 /// The members of a printed table that describe its cluster's state.
-const PRINTED_STATE: [&str; 6] = ["id", "original_name", "regions", "epoch", "deposed", "warning"];
+const PRINTED_STATE: [&str; 7] =
+    ["id", "original_name", "regions", "declared_home", "epoch", "deposed", "warning"];
 
 #[derive(Debug, PartialEq)]
 pub(super) struct NamedDefinition {
@@ -90,7 +91,7 @@ mod tests {
             r#"{"tables":{"tables":{"type":"set"}}}"#,
             r#"{"name":"tables","type":"set"}"#,
             r#" [ {"name":"tables","type":"set"}]"#,
-            r#"{"tables":[{"name":"tables","id":"a:1","regions":["a"],"epoch":2,"type":"set"}]}"#,
+            r#"{"tables":[{"name":"tables","id":"a:1","regions":["a"],"declared_home":"a","epoch":2,"type":"set"}]}"#,
             "[tables]\ntype = 'set'",
             "# All tables\n[[tables]]\nname = 'tables'\ntype = 'set'",
         ] {
