@@ -7,8 +7,7 @@ use tombolo_datatypes::JsonText;
 use tombolo_replication::TableName;
 
 /// The members of a printed table that describe its cluster's state.
-const PRINTED_STATE: [&str; 7] =
-    ["id", "original_name", "regions", "declared_home", "epoch", "deposed", "warning"];
+const PRINTED_STATE: [&str; 6] = ["id", "original_name", "regions", "epoch", "deposed", "warning"];
 
 #[derive(Debug, PartialEq)]
 pub(super) struct NamedDefinition {
@@ -74,6 +73,12 @@ fn named(key: Option<String>, mut members: Map<String, Value>) -> Result<NamedDe
     TableName::new(&name).map_err(|error| error.to_string())?;
     if members.contains_key("id") {
         members.retain(|member, _| !PRINTED_STATE.contains(&member.as_str()));
+        // The printed strategy names the acting home, which a failover may have chosen.
+        if let Some(declared) = members.remove("declared_home")
+            && let Some(Value::Object(strategy)) = members.get_mut("strategy")
+        {
+            strategy.insert("home".to_owned(), declared);
+        }
     }
     Ok(NamedDefinition { name, definition: members.into() })
 }
@@ -91,7 +96,7 @@ mod tests {
             r#"{"tables":{"tables":{"type":"set"}}}"#,
             r#"{"name":"tables","type":"set"}"#,
             r#" [ {"name":"tables","type":"set"}]"#,
-            r#"{"tables":[{"name":"tables","id":"a:1","regions":["a"],"declared_home":"a","epoch":2,"type":"set"}]}"#,
+            r#"{"tables":[{"name":"tables","id":"a:1","regions":["a"],"epoch":2,"type":"set"}]}"#,
             "[tables]\ntype = 'set'",
             "# All tables\n[[tables]]\nname = 'tables'\ntype = 'set'",
         ] {
@@ -99,6 +104,12 @@ mod tests {
                 NamedDefinition { name: "tables".to_owned(), definition: json!({"type": "set"}) };
             assert_eq!(parse(text), Ok(vec![table]), "{text}");
         }
+    }
+
+    #[test]
+    fn a_printed_table_gets_its_declared_home() {
+        let printed = r#"[{"name":"t","id":"a:1","strategy":{"home":"b"},"declared_home":"a"}]"#;
+        assert_eq!(parse(printed).unwrap()[0].definition, json!({"strategy": {"home": "a"}}));
     }
 
     #[test]
