@@ -255,6 +255,12 @@ impl KeyStore for AttemptStore<'_, '_> {
         self.job.executor.cursors.load(cursor)
     }
 
+    fn has_moved(&self) -> bool {
+        let view = self.job.executor.region.view();
+        let table = view.catalog().by_name(self.job.pipeline.table);
+        table.is_some_and(|table| !table.reign.ends.is_empty())
+    }
+
     fn publish(
         &mut self,
         kind: ChannelKind,

@@ -64,6 +64,11 @@ pub trait KeyStore {
     /// Returns the position of a cursor, unless it is forgotten.
     fn load_cursor(&mut self, cursor: u64) -> Option<Key>;
 
+    /// Returns true if an unknown cursor may come from a former home of the database.
+    fn has_moved(&self) -> bool {
+        false
+    }
+
     /// Takes a message, and returns the reply to `PUBLISH`.
     fn publish(
         &mut self,

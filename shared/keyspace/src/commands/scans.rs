@@ -141,10 +141,9 @@ pub(super) fn scan(tx: &mut Transaction, request: &Request) -> Outcome {
     let ([cursor], options) = arguments_and_rest(request)?;
     let cursor = parse_cursor(cursor)?;
     let options = ScanOptions::parse(options, &["match", "count", "type"])?;
-    let after = match cursor {
-        0 => None,
-        _ => Some(tx.store.load_cursor(cursor).ok_or(NO_CURSOR)?),
-    };
+    let after = if cursor == 0 { None } else { tx.store.load_cursor(cursor) };
+    // A scan may return a key twice, so it can begin again at a new home.
+    ensure(cursor == 0 || after.is_some() || tx.store.has_moved(), NO_CURSOR)?;
     let page = matching(tx, &options, after.as_ref())?;
     let next_cursor = page.last.map_or(0, |last| tx.store.save_cursor(last));
     Ok(page_reply(next_cursor, page.found))
