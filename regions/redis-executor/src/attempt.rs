@@ -153,24 +153,25 @@ impl PipelineJob {
 }
 
 /// Attempts all units at once, which makes one change. If that fails, each gets its own attempt, until one is too long.
+/// `attempt` also gets the effects of the units before.
 pub(crate) fn together_or_singly(
     units: &[&Unit],
-    mut attempt: impl FnMut(&[&Unit]) -> Result<UnitEffects, Abort>,
+    mut attempt: impl FnMut(&[&Unit], &UnitEffects) -> Result<UnitEffects, Abort>,
 ) -> Attempt {
+    let mut all = UnitEffects::default();
     if units.len() == 1 {
-        return attempt(units).into();
+        return attempt(units, &all).into();
     }
     let began = Instant::now();
-    if let Ok(effects) = attempt(units) {
+    if let Ok(effects) = attempt(units, &all) {
         return Attempt::Done(effects);
     }
     // The caller retries the remaining units together, which may fail again. Single attempts therefore run for at least
     // as long as the failed attempt took, so that the wasted time stays a bounded share.
     let time = 2 * began.elapsed() + Allowance::SHORT.scripts.time;
-    let mut all = UnitEffects::default();
     let mut reply_bytes = 0;
     for unit in units {
-        let Attempt::Done(effects) = attempt(&[unit]).into() else { break };
+        let Attempt::Done(effects) = attempt(&[unit], &all).into() else { break };
         reply_bytes += effects.replies.iter().map(Reply::bytes).sum::<usize>();
         let needs_steps = effects.replies.iter().any(|reply| unit.needs_steps_after(reply));
         all.replies.extend(effects.replies);

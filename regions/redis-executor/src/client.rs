@@ -12,6 +12,7 @@ use tombolo_causality::{Session, VersionVector};
 use tombolo_datatypes::DataType;
 use tombolo_keyspace::Acquisition;
 use tombolo_region::ClientContext;
+use tombolo_replication::access::Scope;
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::ErrorCode;
 use tombolo_replication::{TableDefinition, TableId};
@@ -28,6 +29,9 @@ use crate::executor::Executor;
 use crate::memory::UnitMemory;
 use crate::pipeline::Pipeline;
 use crate::unit::Unit;
+
+const DROPPED: &str =
+    "TRYAGAIN the connection was closed while an earlier command waited for its home";
 
 /// The server that has accepted a client. An ordinary read or write needs none of it.
 pub trait Frontend {
@@ -47,6 +51,11 @@ pub trait Frontend {
     /// Waits until the listeners have the events of the writes so far.
     fn await_events(&self) -> impl Future<Output = ()> {
         core::future::ready(())
+    }
+
+    /// Returns true if the connection is closed, so that its client may be retrying elsewhere.
+    fn is_closed(&self) -> bool {
+        false
     }
 
     /// Records that a number of units have failed.
@@ -74,6 +83,8 @@ pub struct RedisClient<F> {
     pub author: PipelineAuthor,
     /// It becomes true once a command may have read a key, also within a script.
     pub has_read: bool,
+    /// True once a waiting command was dropped because the connection is closed. No later one may pass it.
+    has_dropped: bool,
 }
 
 impl<F: Frontend> RedisClient<F> {
@@ -92,6 +103,7 @@ impl<F: Frontend> RedisClient<F> {
             watched: WatchedKeys::default(),
             author: PipelineAuthor::Anyone,
             has_read: false,
+            has_dropped: false,
         }
     }
 
@@ -130,18 +142,29 @@ impl<F: Frontend> RedisClient<F> {
     }
 
     async fn try_execute(&mut self, mut pipeline: Pipeline) -> Result<Vec<Reply>, Reply> {
+        if self.has_dropped {
+            return Err(Reply::error(DROPPED));
+        }
         pipeline.author = self.author;
         let table = if pipeline.uses_keys() { self.prepare_table(&pipeline).await? } else { None };
         let region = &self.executor.region;
         let units = pipeline.units().len();
         let writes = pipeline.writes();
-        if let Some(table) = &table {
+        let attempt = async |context: &mut ClientContext| {
+            let combiner = Some(&self.combiner);
+            self.executor.execute(context, &self.memory, combiner, pipeline.clone()).await
+        };
+        let executed = if let Some(table) = &table {
             self.context.session = self.history.take_session(table, region);
-        }
-        let executed = self
-            .executor
-            .execute(&mut self.context, &self.memory, Some(&self.combiner), pipeline)
-            .await;
+            let scope = if writes { Scope::Write } else { Scope::Read };
+            let has_left = || {
+                self.has_dropped = self.frontend.is_closed();
+                self.has_dropped
+            };
+            region.client(&mut self.context).through_failover(table, scope, has_left, attempt).await
+        } else {
+            attempt(&mut self.context).await
+        };
         let session = core::mem::take(&mut self.context.session);
         if let Some(table) = &table {
             let failure = executed.as_ref().err().map(|error| error.failure().outcome);

@@ -5,7 +5,7 @@
 
 use core::fmt::Debug;
 use core::sync::atomic::AtomicBool;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use tombolo_keyspace::{Abort, Script};
 use tombolo_region::host::permits::ReadPermits;
@@ -14,6 +14,7 @@ use tombolo_region::{
     CheckedView, ClientContext, Commands, Executed, RequestError, RestrictedRegion, SubmitError,
 };
 use tombolo_replication::access::Principal;
+use tombolo_replication::idempotency::{LatestSendings, Sending};
 use tombolo_resp::Reply;
 
 use crate::allowance::{Allowance, ScriptLimits};
@@ -49,6 +50,7 @@ pub struct Executor {
     pub(crate) cursor_names: CursorNames,
     pub(crate) turns: BackgroundTurns,
     pub(crate) held_items_limits: HeldItemsLimits,
+    pub(crate) latest_sendings: Mutex<LatestSendings>,
 }
 
 /// A pipeline, with all that another thread needs to execute it.
@@ -58,6 +60,8 @@ pub(crate) struct PipelineJob {
     pub(crate) principal: Option<Arc<Principal>>,
     pub(crate) pipeline: Pipeline,
     pub(crate) memory: Arc<UnitMemory>,
+    /// Set if its changes record their replies, because its client is in another region.
+    pub(crate) sending: Option<Sending>,
 }
 
 impl Executor {
@@ -83,6 +87,7 @@ impl Executor {
             cursor_names,
             turns,
             held_items_limits,
+            latest_sendings: Mutex::default(),
         })
     }
 
@@ -117,6 +122,7 @@ impl Executor {
             memory: Arc::clone(memory),
             executor: Arc::clone(self),
             principal: context.principal.clone(),
+            sending: context.sending().filter(|_| pipeline.is_forwarded),
             pipeline,
         };
         let mut waits = 0;
@@ -154,6 +160,11 @@ impl PipelineJob {
         if !self.pipeline.uses_keys() {
             self.read_view(region.view(), region.expiry_ms()).await
         } else if self.pipeline.writes() {
+            if let Some(resend) = context.sending().filter(|sending| sending.is_resend())
+                && let Some(effects) = Box::pin(self.recall(context, resend)).await?
+            {
+                return Ok(effects);
+            }
             match region.cache_step_bytes(self.pipeline.table) {
                 Some((table, step_bytes)) => {
                     Box::pin(self.write_to_cache(context, combiner, table, step_bytes)).await
@@ -243,7 +254,7 @@ impl PipelineJob {
 
     async fn read_view(&self, view: CheckedView, now_ms: u64) -> Result<UnitEffects, Interruption> {
         let attempt = self.pipeline.with_units(|units| {
-            together_or_singly(units, |units| {
+            together_or_singly(units, |units, _| {
                 self.attempt(RowSource::Worker(&view), now_ms, units, Allowance::SHORT)
             })
         });

@@ -197,7 +197,7 @@ fn decode_request(body: &mut &[u8]) -> Option<Vec<Bytes>> {
     Parser::default().parse(body, limits).ok()?
 }
 
-fn encode_answer(effects: UnitEffects, protocol: Protocol) -> Vec<u8> {
+pub(crate) fn encode_answer(effects: UnitEffects, protocol: Protocol) -> Vec<u8> {
     let mut answer = Vec::new();
     Reply::Array(effects.replies).encode(protocol, &mut answer);
     if !effects.messages.is_empty() {
@@ -207,7 +207,7 @@ fn encode_answer(effects: UnitEffects, protocol: Protocol) -> Vec<u8> {
     answer
 }
 
-fn decode_answer(mut answer: &[u8]) -> Option<UnitEffects> {
+pub(crate) fn decode_answer(mut answer: &[u8]) -> Option<UnitEffects> {
     let Ok(Reply::Array(replies)) = Reply::decode(&mut answer) else { return None };
     let mut messages = Vec::new();
     if !answer.is_empty() {

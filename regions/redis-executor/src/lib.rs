@@ -31,6 +31,7 @@ mod open_keys;
 mod pipeline;
 mod procedure;
 mod read_set;
+mod recording;
 mod store;
 mod unit;
 

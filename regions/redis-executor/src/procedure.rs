@@ -19,6 +19,7 @@ use crate::combining::Combination;
 use crate::error::{error_reply, with_remedy};
 use crate::executor::PipelineJob;
 use crate::pipeline::Pipeline;
+use crate::recording::Recorder;
 use crate::store::RowSource;
 use crate::unit::Unit;
 
@@ -133,7 +134,10 @@ impl Procedure for RedisProcedure {
             LeaderWork::Commit { job, drafted } => match drafted.reads.is_outdated(table) {
                 Ok(true) => Attempt::Overtaken,
                 Ok(false) => {
-                    write(table, &job, &[job.pipeline.first_unit()], drafted.effects, None).into()
+                    let units = [job.pipeline.first_unit()];
+                    let recorder = &mut Recorder::new(&job);
+                    write(table, recorder, &units, &UnitEffects::default(), drafted.effects, None)
+                        .into()
                 }
                 Err(error) => Attempt::Done(UnitEffects::reply(error_reply(error))),
             },
@@ -164,19 +168,21 @@ fn execute(
     if units.is_empty() {
         return Attempt::TooLong;
     }
-    together_or_singly(units, |units| {
+    let mut recorder = Recorder::new(job);
+    together_or_singly(units, |units, earlier| {
         let now_ms = table.now_ms();
         let effects =
             job.attempt(RowSource::Leader { table, declared }, now_ms, units, allowance)?;
-        write(table, job, units, effects, allowance.leader_work)
+        write(table, &mut recorder, units, earlier, effects, allowance.leader_work)
     })
 }
 
-/// Makes one change of the writes, and returns the other effects.
+/// Makes one change of the writes, and returns the other effects. The units before had the effects `earlier`.
 fn write(
     table: &mut LeaderTable<'_>,
-    job: &PipelineJob,
+    recorder: &mut Recorder<'_>,
     units: &[&Unit],
+    earlier: &UnitEffects,
     mut effects: UnitEffects,
     work_max: Option<Work>,
 ) -> Result<UnitEffects, Abort> {
@@ -188,8 +194,12 @@ fn write(
         }
         return Ok(effects);
     }
-    let error = match table.with_note(note, |table| table.write(writes, work_max)) {
-        Ok(ProcedureWrite::Done) => return Ok(effects),
+    let record = recorder.record(earlier, &effects)?;
+    let error = match table.with_note(note, |table| table.write(writes, work_max, record)) {
+        Ok(ProcedureWrite::Done) => {
+            recorder.advance(earlier, &effects);
+            return Ok(effects);
+        }
         Ok(ProcedureWrite::GaveWay) => return Err(Abort::Exhausted),
         Err(error) => error,
     };
@@ -197,7 +207,7 @@ fn write(
         return Err(Abort::Failed(error_reply(error)));
     };
     let reply = if let Some(protocol_min) = refusal.missing_protocol() {
-        error_reply(job.executor.region.upgrade_needed(protocol_min))
+        error_reply(recorder.job.executor.region.upgrade_needed(protocol_min))
     } else if let (WriteRefusal::Operation(OperationError::TooLarge { .. }), [unit]) =
         (refusal, units)
     {

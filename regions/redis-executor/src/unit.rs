@@ -83,7 +83,7 @@ impl Unit {
         if self.has_script() { arguments + SCRIPT_WORK } else { arguments }
     }
 
-    /// True if it has an effect, and so must never be sent to a home twice.
+    /// True if it has an effect, and so must never be executed twice.
     pub(crate) fn writes(&self) -> bool {
         self.commands().any(|command| command.access == KeyAccess::Write) || self.publishes()
     }

@@ -29,6 +29,7 @@ mod reads;
 mod recall;
 mod redis_cache;
 mod rehearsal;
+mod resend;
 mod response;
 mod restricted;
 mod scan;
@@ -51,7 +52,7 @@ use tombolo_actors::{ForwardRequest, RequestError, SubmitError};
 use tombolo_causality::{RegionId, ReplicaId, Session, TaggedVector, VersionVector};
 use tombolo_protocol::{ItemRequest, ItemResponse};
 use tombolo_replication::access::{Principal, Scope};
-use tombolo_replication::idempotency::RequestIdentity;
+use tombolo_replication::idempotency::{RequestIdentity, Sending};
 use tombolo_replication::leader::{Condition, WriteRefusal};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{
@@ -108,6 +109,9 @@ pub struct ClientContext {
     peer_starts: StartRecords,
     /// The time of the last call's view, if a home has answered it.
     view_expiry_ms: Option<u64>,
+    /// The only epoch in which a home may serve the calls. They then wait for no home, because [`resend`] repeats them.
+    only_epoch: Option<u32>,
+    sending: Option<Sending>,
     memory: ClientMemory,
 }
 
@@ -129,6 +133,8 @@ impl ClientContext {
             lost_seqs: BTreeMap::new(),
             peer_starts: StartRecords::default(),
             view_expiry_ms: None,
+            only_epoch: None,
+            sending: None,
             memory: ClientMemory::default(),
         }
     }

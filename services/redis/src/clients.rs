@@ -10,6 +10,7 @@ use std::io;
 use std::os::fd::{AsRawFd as _, RawFd};
 use std::sync::{Arc, Mutex};
 
+use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tombolo_api::mount::Socket;
 use tombolo_replication::access::Principal;
@@ -93,15 +94,7 @@ pub(crate) enum Blockage {
 
 impl ClientSocket {
     pub(crate) fn of(socket: &Socket) -> io::Result<Self> {
-        let (stream, server_name) = match socket {
-            Socket::Left(stream) => (stream, None),
-            Socket::Right(tls) => match &**tls {
-                TlsStream::Server(accepted) => {
-                    (accepted.get_ref().0, accepted.get_ref().1.server_name())
-                }
-                TlsStream::Client(dialled) => (dialled.get_ref().0, None),
-            },
-        };
+        let (stream, server_name) = tcp_stream_of(socket);
         // A listener on `[::]` shows the addresses of IPv4 in the form of IPv6.
         let canonical = |address: SocketAddr| (address.ip().to_canonical(), address.port()).into();
         Ok(Self {
@@ -111,6 +104,19 @@ impl ClientSocket {
             is_tls: matches!(socket, Socket::Right(_)),
             server_name: server_name.map(str::to_owned),
         })
+    }
+}
+
+/// Returns the stream below any TLS, and the host that a TLS client has asked for.
+pub(crate) fn tcp_stream_of(socket: &Socket) -> (&TcpStream, Option<&str>) {
+    match socket {
+        Socket::Left(stream) => (stream, None),
+        Socket::Right(tls) => match &**tls {
+            TlsStream::Server(accepted) => {
+                (accepted.get_ref().0, accepted.get_ref().1.server_name())
+            }
+            TlsStream::Client(dialled) => (dialled.get_ref().0, None),
+        },
     }
 }
 

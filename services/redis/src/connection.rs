@@ -23,11 +23,13 @@ mod tracking;
 mod usage;
 mod waits;
 
+use core::cell::RefCell;
 use core::future::{pending, poll_fn};
 use core::pin::{Pin, pin};
 use core::task::Poll;
 use core::time::Duration;
 use std::borrow::Cow;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
@@ -108,7 +110,13 @@ pub(crate) async fn serve(server: Arc<ServerState>, socket: Socket, admission: A
     });
     let id = registration.entry.id;
     let combiner = server.combiner_of_this_worker();
-    let frontend = ConnectionFrontend { server: Arc::clone(&server), admission: &admission, id };
+    let socket = Rc::new(RefCell::new(socket));
+    let frontend = ConnectionFrontend {
+        server: Arc::clone(&server),
+        admission: &admission,
+        id,
+        socket: Rc::clone(&socket),
+    };
     let mut client = RedisClient::new(Arc::clone(&server.executor), combiner, frontend);
     let mut connection = RedisConnection {
         admission: &admission,

@@ -1,8 +1,12 @@
 //! The executor also runs in the simulation, so it knows no Lua, channels or admission. This module supplies them.
 
+use core::cell::RefCell;
+use std::rc::Rc;
 use std::sync::Arc;
 
-use tombolo_api::mount::Admission;
+use futures_util::FutureExt as _;
+use tokio::io::{Interest, Ready};
+use tombolo_api::mount::{Admission, Socket};
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_keyspace::{Abort, Acquisition, Script};
 use tombolo_redis_executor::channel::ChannelMessage;
@@ -14,6 +18,7 @@ use tombolo_replication::request::ErrorCode;
 use tombolo_resp::Reply;
 
 use crate::ServerState;
+use crate::clients::tcp_stream_of;
 use crate::error::refused;
 
 /// Stands for the clients of other regions. Connections count from 1.
@@ -23,6 +28,7 @@ pub(crate) struct ConnectionFrontend<'a> {
     pub(crate) server: Arc<ServerState>,
     pub(crate) admission: &'a Admission,
     pub(crate) id: usize,
+    pub(crate) socket: Rc<RefCell<Socket>>,
 }
 
 #[derive(Debug)]
@@ -44,6 +50,16 @@ impl Frontend for ConnectionFrontend<'_> {
 
     async fn await_events(&self) {
         self.server.events.await_delivery().await;
+    }
+
+    fn is_closed(&self) -> bool {
+        let socket = self.socket.borrow();
+        let (stream, _) = tcp_stream_of(&socket);
+        // The readiness shows the end of the input even behind unread requests.
+        let readiness = stream.ready(Interest::READABLE).now_or_never();
+        let has_ended = readiness.is_some_and(|ready| ready.map_or(true, Ready::is_read_closed));
+        // `CLIENT KILL` removes the entry.
+        has_ended || self.server.clients.get(self.id).is_none()
     }
 
     fn record_failure(&self, code: ErrorCode, units: usize) {

@@ -3,10 +3,12 @@
 //!
 //! Each call reads, parses or encodes only a short piece, so the caller can reserve memory and let others run.
 
+use core::cell::RefCell;
 use core::pin::{Pin, pin};
 use core::task::{Context, Poll, ready};
 use std::borrow::Cow;
 use std::io;
+use std::rc::Rc;
 
 use tokio::io::{AsyncReadExt as _, AsyncWrite as _};
 use tokio::time::Instant;
@@ -20,7 +22,8 @@ const BUFFER_BYTES: usize = 16 << 10;
 const UNSENT_BYTES: usize = 64 << 10;
 
 pub(crate) struct BufferedSocket {
-    socket: Socket,
+    /// The connection's frontend looks at it while a command waits.
+    socket: Rc<RefCell<Socket>>,
     pub(crate) parser: Parser,
     input: Buffer,
     output: Buffer,
@@ -62,7 +65,7 @@ impl Buffer {
 }
 
 impl BufferedSocket {
-    pub(crate) fn new(socket: Socket) -> Self {
+    pub(crate) fn new(socket: Rc<RefCell<Socket>>) -> Self {
         Self {
             socket,
             parser: Parser::default(),
@@ -150,7 +153,8 @@ impl BufferedSocket {
         let wanted =
             BUFFER_BYTES + self.parser.awaited_bytes().saturating_sub(self.input.rest().len());
         self.input.bytes.reserve(wanted);
-        let mut socket = (&mut self.socket).take(wanted as u64);
+        let mut socket = self.socket.borrow_mut();
+        let mut socket = (&mut *socket).take(wanted as u64);
         let received = ready!(pin!(socket.read_buf(&mut self.input.bytes)).poll(cx))?;
         self.received_bytes += received as u64;
         self.has_ended = received == 0;
@@ -164,7 +168,7 @@ impl BufferedSocket {
         while !self.unencoded.is_empty() {
             ready!(self.poll_send(cx))?;
         }
-        ready!(Pin::new(&mut self.socket).poll_shutdown(cx))?;
+        ready!(Pin::new(&mut *self.socket.borrow_mut()).poll_shutdown(cx))?;
         while !self.has_ended {
             self.input = Buffer::default();
             ready!(self.poll_receive(cx))?;
@@ -183,7 +187,9 @@ impl BufferedSocket {
             }
         }
         while !self.output.rest().is_empty() {
-            match ready!(Pin::new(&mut self.socket).poll_write(cx, self.output.rest()))? {
+            let written =
+                Pin::new(&mut *self.socket.borrow_mut()).poll_write(cx, self.output.rest());
+            match ready!(written)? {
                 0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
                 count => {
                     self.output.consume(count);
@@ -192,6 +198,6 @@ impl BufferedSocket {
             }
             self.stalled_since = self.is_congested().then(Instant::now);
         }
-        Pin::new(&mut self.socket).poll_flush(cx)
+        Pin::new(&mut *self.socket.borrow_mut()).poll_flush(cx)
     }
 }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use tombolo_causality::{Session, StartTags};
 use tombolo_replication::access::Principal;
-use tombolo_replication::idempotency::RequestIdentity;
+use tombolo_replication::idempotency::{IdempotencyKeyHash, RequestIdentity, Sending};
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{Guarantees, ItemWrite, Returns, Ttl, WriteOptions};
 use tombolo_replication::{Consistency, Key, Membership};
@@ -66,8 +66,8 @@ pub enum ItemRequest {
     Batch { writes: Vec<ItemWrite>, options: WriteOptions },
     /// Reads items from one view.
     ReadMany { reads: Vec<(String, Key)>, guarantees: Guarantees },
-    /// Executes Redis commands, with the default guarantees.
-    Commands { table: String, body: Vec<u8>, writes: bool },
+    /// Executes Redis commands, with the default guarantees. Only commands that write have a `sending`.
+    Commands { table: String, body: Vec<u8>, writes: bool, sending: Option<Sending> },
 }
 
 impl ItemRequest {
@@ -120,6 +120,8 @@ enum RequestV1<'a> {
     ReadMany(Vec<(&'a str, &'a str)>),
     Commands(&'a str, #[serde(serialize_with = "raw")] &'a [u8], bool),
     Query(ScanV1<'a>, QueryV1<'a>),
+    /// Commands that write, with the key, the number and the epoch of their sending.
+    KeyedCommands(&'a str, #[serde(serialize_with = "raw")] &'a [u8], [u8; 16], u32, u32),
 }
 
 impl ForwardedRequest {
@@ -197,7 +199,14 @@ impl ForwardedRequest {
             ItemRequest::Batch { writes, options } => {
                 (RequestV1::Batch(encode_writes(writes, options)?), &options.guarantees)
             }
-            ItemRequest::Commands { table, body, writes } => {
+            ItemRequest::Commands { table, body, sending: Some(sending), .. } => {
+                let Sending { key, number, epoch } = *sending;
+                (
+                    RequestV1::KeyedCommands(table, body, key.0, number, epoch),
+                    &Guarantees::default(),
+                )
+            }
+            ItemRequest::Commands { table, body, writes, sending: None } => {
                 (RequestV1::Commands(table, body, *writes), &Guarantees::default())
             }
             ItemRequest::ReadMany { reads, guarantees } => {
@@ -272,8 +281,20 @@ impl ForwardedRequest {
                 let (writes, options) = decode_writes(wire, guarantees)?;
                 ItemRequest::Batch { writes, options }
             }
-            RequestV1::Commands(table, body, writes) => {
-                ItemRequest::Commands { table: table.into(), body: body.into(), writes }
+            RequestV1::Commands(table, body, writes) => ItemRequest::Commands {
+                table: table.into(),
+                body: body.into(),
+                writes,
+                sending: None,
+            },
+            RequestV1::KeyedCommands(table, body, key, number, epoch) => {
+                let sending = Some(Sending { key: IdempotencyKeyHash(key), number, epoch });
+                ItemRequest::Commands {
+                    table: table.into(),
+                    body: body.into(),
+                    writes: true,
+                    sending,
+                }
             }
             RequestV1::ReadMany(reads) => {
                 at_most(READS, reads.len(), ITEMS_MAX)?;

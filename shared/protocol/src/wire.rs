@@ -96,6 +96,8 @@ pub(crate) enum RecordedBodyV1<'a, Items> {
     ShortLived(core::num::NonZeroU32, Items),
     /// The key of the batch, the entries before the sub-batch, the life of the record, and the items.
     SubBatch([u8; 16], usize, Option<core::num::NonZeroU32>, Items),
+    /// The number of the replies, and their encoding, which is empty if it is not kept.
+    Replies(usize, #[serde(serialize_with = "raw")] &'a [u8]),
 }
 
 #[derive(Serialize, Deserialize)]

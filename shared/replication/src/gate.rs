@@ -250,6 +250,7 @@ impl RecordedBody {
             | Self::Siblings(_)
             | Self::Settled(_) => Gate::UNRECORDED,
             Self::Table(table) => table.protocol_min(),
+            Self::Replies(_) => crate::idempotency::Sending::PROTOCOL_MIN,
             Self::Omitted { .. } | Self::SettledOmitted(_) | Self::Items(_) | Self::Refused(_) => {
                 Self::EXTENDED_PROTOCOL_MIN
             }

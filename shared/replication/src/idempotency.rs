@@ -5,6 +5,7 @@
 pub mod deciders;
 mod identity;
 mod ledger;
+mod sending;
 mod sub_batch;
 
 use core::iter::zip;
@@ -17,6 +18,7 @@ use tombolo_resolvers::{Siblings, VisibleItem, VisibleValue, WriteId};
 
 pub use self::identity::RequestIdentity;
 pub use self::ledger::{LedgerLimits, LedgerLookup, LedgerUse, keys_are_on_disk};
+pub use self::sending::{LatestSendings, RecordedReplies, Sending};
 pub use self::sub_batch::BatchPlace;
 use crate::request::{Failure, Item, ItemValue, Returns, WrittenItem};
 use crate::tentative::Fate;
@@ -116,12 +118,19 @@ pub enum RecordedBody {
     Items(Vec<RecordedResponse>),
     /// The refusal of one entry of a batch. Only its code and its detail are kept.
     Refused(Box<Failure>),
+    /// The replies to forwarded commands.
+    Replies(RecordedReplies),
 }
 
 impl RecordedBody {
     /// Returns the refusal of a batch's entry.
     pub fn refusal(&self) -> Option<&Failure> {
         if let Self::Refused(failure) = self { Some(failure) } else { None }
+    }
+
+    /// Returns the replies to forwarded commands.
+    pub fn replies(&self) -> Option<&RecordedReplies> {
+        if let Self::Replies(replies) = self { Some(replies) } else { None }
     }
 
     /// Returns the conflict that the request settled.
@@ -176,6 +185,9 @@ impl LedgerRecord {
 
     /// Returns the time for which a ledger with `limits` keeps the record at least.
     pub fn life_ms(&self, limits: LedgerLimits) -> u64 {
+        if self.record.response.body.replies().is_some() {
+            return RecordedReplies::LIFE_MS;
+        }
         let asked_ms = self.record.life_s.map(|life_s| u64::from(life_s.get()) * 1_000);
         asked_ms.map_or(limits.ttl_ms, |asked_ms| asked_ms.min(limits.ttl_ms))
     }
@@ -241,6 +253,8 @@ impl RecordedResponse {
         let body_bytes = match &self.body {
             RecordedBody::Table(_) => TABLE_BYTES,
             RecordedBody::Refused(failure) => size_of_val(&**failure) + failure.detail.len(),
+            // Their short life bounds them, so they take no room from the values of clients' own keys.
+            RecordedBody::Replies(replies) => replies.bytes(),
             RecordedBody::Items(items) => {
                 items.iter().map(|item| size_of::<Self>() + item.fixed_bytes()).sum()
             }
@@ -272,6 +286,7 @@ impl RecordedResponse {
             | RecordedBody::Contested { visible: None, .. }
             | RecordedBody::Table(_)
             | RecordedBody::Refused(_)
+            | RecordedBody::Replies(_)
             | RecordedBody::Omitted { .. }
             | RecordedBody::SettledOmitted(_) => 0,
         }

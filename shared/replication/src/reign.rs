@@ -184,6 +184,18 @@ impl Reign {
         self.ends.iter().any(|end| end.epoch == epoch) && !self.has_inherited(epoch, dot)
     }
 
+    /// Returns true if a home serves that has taken over without the holder of `epoch`, or of a later one.
+    pub fn has_fenced(&self, epoch: u32) -> bool {
+        self.ends.iter().any(|end| end.epoch >= epoch && end.fenced_by.is_some())
+    }
+
+    /// Returns true if each write since `epoch` is either with the serving home or void, so that none can merge later.
+    pub fn has_settled(&self, epoch: u32) -> bool {
+        let is_remembered = (self.epoch.saturating_sub(epoch) as usize) < Self::ENDS_MAX;
+        let may_merge = |end: &ReignEnd| end.epoch >= epoch && end.strands_acknowledged_writes();
+        self.takeover.is_none() && is_remembered && !self.ends.iter().any(may_merge)
+    }
+
     /// Returns true if the successor of `epoch` had the change `dot` when it began to serve.
     pub fn has_inherited(&self, epoch: u32, dot: Dot) -> bool {
         let end = self.ends.iter().find(|end| end.epoch == epoch);

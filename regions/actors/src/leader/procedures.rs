@@ -12,6 +12,7 @@ use actix::prelude::*;
 use tokio::sync::oneshot;
 use tombolo_datatypes::{ItemState, Operation, Work};
 use tombolo_replication::access::{Principal, Scope};
+use tombolo_replication::idempotency::{IdempotentRequest, RecordedReplies};
 use tombolo_replication::leader::{ItemCommand, PerItem, Preparer, WriteCommand, WriteRefusal};
 use tombolo_replication::scheduler::{Sender, Ticket};
 use tombolo_replication::tentative::CommitPoint;
@@ -320,10 +321,12 @@ impl LeaderTable<'_> {
     /// Writes distinct items as one change, or not at all. It does not delete expired items first.
     ///
     /// With `work_max`, it gives way if the procedure's writes would exceed that, or outdate another's preparation.
+    /// With `record`, the change holds the replies to that request.
     pub fn write(
         &mut self,
         writes: Vec<(Key, Operation)>,
         work_max: Option<Work>,
+        record: Option<(IdempotentRequest, RecordedReplies)>,
     ) -> Result<ProcedureWrite, RequestError> {
         if writes.is_empty() {
             return Ok(ProcedureWrite::Done);
@@ -354,7 +357,11 @@ impl LeaderTable<'_> {
                 (machine.decide(wall_ms(), command, &states), None)
             }
         };
-        let decided = decided.map_err(|refusal| SubmitError::Refused(refusal.cause().clone()))?;
+        let mut decided =
+            decided.map_err(|refusal| SubmitError::Refused(refusal.cause().clone()))?;
+        if let Some((request, replies)) = record {
+            machine.record_replies(&mut decided.change, request, replies);
+        }
         let dot = decided.change.dot;
         self.leader.stage_ahead(decided, encoded, self.ctx);
         self.last =

@@ -129,6 +129,8 @@ metrics! {
         IntCounter "tombolo_redis_expired_keys_total" => redis_expired;
         /// Times that writes to a cache waited for room.
         IntCounter "tombolo_redis_eviction_waits_total" => redis_eviction_waits;
+        /// Pipelines that this region has sent to a home again, because an attempt got no answer or was not confirmed.
+        IntCounter "tombolo_redis_resends_total" => redis_resends;
     }
 
     section "The change feed" {

@@ -68,6 +68,9 @@ impl Client<'_> {
             Ok(ForwardedRequest { session, principal, request }) => {
                 context.session = session;
                 context.principal = principal;
+                if let ItemRequest::Commands { sending: Some(sending), .. } = &request {
+                    context.receive_sending(*sending);
+                }
                 request
             }
             Err(error) => {

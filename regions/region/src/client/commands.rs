@@ -10,6 +10,7 @@ use tombolo_actors::{Finished, Procedure, ProcedureScope, RequestError};
 use tombolo_causality::VersionVector;
 use tombolo_protocol::{ItemRequest, ItemResponse};
 use tombolo_replication::access::Scope;
+use tombolo_replication::idempotency::Sending;
 use tombolo_replication::leader::PerItem;
 use tombolo_replication::request::Guarantees;
 use tombolo_replication::{Consistency, Strategy, TableDefinition, TableId};
@@ -39,9 +40,14 @@ pub enum Executed<T> {
 }
 
 impl Commands<'_> {
-    fn to_request(self, scope: Scope) -> ItemRequest {
+    fn to_request(self, scope: Scope, sending: Option<Sending>) -> ItemRequest {
         let writes = scope == Scope::Write;
-        ItemRequest::Commands { table: self.table.to_owned(), body: (self.encode)(), writes }
+        ItemRequest::Commands {
+            table: self.table.to_owned(),
+            body: (self.encode)(),
+            writes,
+            sending,
+        }
     }
 }
 
@@ -66,7 +72,7 @@ impl Client<'_> {
         commands: Commands<'_>,
     ) -> Result<Executed<CheckedView>, RequestError> {
         self.grants()?.check_some_key(Scope::Read, commands.table)?;
-        let typed = || commands.to_request(Scope::Read);
+        let typed = || commands.to_request(Scope::Read, None);
         let mut call = self.call(Guarantees::default(), Some(&typed))?;
         let served = match call.plain_view(commands.table) {
             Some(view) => Served::Here(view),
@@ -100,7 +106,7 @@ impl Client<'_> {
             return self.view_for(commands).await;
         };
         self.grants()?.check_some_key(Scope::Read, commands.table)?;
-        let typed = || commands.to_request(Scope::Read);
+        let typed = || commands.to_request(Scope::Read, None);
         let served = self.call(Guarantees::default(), Some(&typed))?.view_at_home(&table).await?;
         self.served_view(served)
     }
@@ -125,7 +131,8 @@ impl Client<'_> {
     ) -> Result<Executed<P::Output>, RequestError> {
         self.grants()?.check_some_key(Scope::Write, commands.table)?;
         let table = self.table(commands.table)?;
-        let typed = || commands.to_request(Scope::Write);
+        let sending = self.context.sending;
+        let typed = || commands.to_request(Scope::Write, sending);
         let mut call = self.call(Guarantees::default(), Some(&typed))?;
         let served = call.run(ProcedureMessage { table, create }).await?;
         self.executed(served)
@@ -187,6 +194,7 @@ impl ClientCall<'_> {
     ) -> Result<Served<P::Output>, RequestError> {
         loop {
             let table = &message.table;
+            self.check_epoch(table)?;
             let strategy = table.shape.strategy;
             if let Strategy::Quorum(_) = strategy {
                 return Err(RequestError::Unsupported("a quorum table takes no commands"));

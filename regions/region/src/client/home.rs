@@ -77,6 +77,7 @@ impl ClientCall<'_> {
         let _permit = self.wait_permit()?;
         loop {
             let tables = ids.iter().map(|id| self.table(*id)).collect::<Result<HomeTables, _>>()?;
+            tables.iter().try_for_each(|table| self.check_epoch(table))?;
             let Some(home) = shared_home(&tables) else { return Ok(Routing::Rerouted) };
             let (until, cause) = if home == self.region.name() {
                 let unserved =
@@ -98,7 +99,7 @@ impl ClientCall<'_> {
                     }
                 }
             };
-            if Instant::now() >= until {
+            if self.context.only_epoch.is_some() || Instant::now() >= until {
                 return Err(self.unavailable(home, cause));
             }
             sleep(RETRY).await;
@@ -157,9 +158,11 @@ impl ClientCall<'_> {
         Ok(Some((read, expiry_ms)))
     }
 
-    /// Counts and returns the refusal of a call whose home cannot serve it.
+    /// Returns the refusal of a call whose home cannot serve it, and counts it unless the call may be repeated.
     pub(super) fn unavailable(&self, home: RegionId, cause: String) -> RequestError {
-        self.region.metrics().homes_unavailable.inc();
+        if self.context.only_epoch.is_none() {
+            self.region.metrics().homes_unavailable.inc();
+        }
         RequestError::HomeUnavailable { home, cause }
     }
 }

@@ -253,7 +253,11 @@ impl Procedure for EvictionProcedure {
         loop {
             let writes = unchanged.iter().map(|victim| (victim.key.clone(), eviction.clone()));
             let can_split = unchanged.len() > 1;
-            match table.write(writes.collect(), can_split.then_some(TurnLimits::DEFAULT.slice)) {
+            match table.write(
+                writes.collect(),
+                can_split.then_some(TurnLimits::DEFAULT.slice),
+                None,
+            ) {
                 Ok(ProcedureWrite::Done) => return Ok(unreached),
                 Err(error) if !can_split || error.refusal().is_none() => return Err(error),
                 // The elements of these collections are too many for one change.

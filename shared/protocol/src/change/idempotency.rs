@@ -5,7 +5,8 @@ use std::sync::Arc;
 use tombolo_datatypes::{JsonText, RegisterState, Write};
 use tombolo_replication::IdempotencyRecord;
 use tombolo_replication::idempotency::{
-    BatchPlace, IdempotencyKeyHash, IdempotentRequest, RecordedBody, RecordedResponse, RequestHash,
+    BatchPlace, IdempotencyKeyHash, IdempotentRequest, RecordedBody, RecordedReplies,
+    RecordedResponse, RequestHash,
 };
 use tombolo_replication::request::{ErrorCode, Failure};
 use tombolo_resolvers::Siblings;
@@ -21,6 +22,9 @@ use crate::wire::{IdempotencyV1, NoItems, RecordedBodyV1, RecordedItemV1};
 use crate::{DecodeError, EncodeError};
 
 const ITEMS: &str = "items of a recorded response";
+
+/// No request is long enough for more commands than this. The bound keeps a damaged count from taking all memory.
+const REPLIES_MAX: usize = 1 << 20;
 
 pub(crate) fn encode<'a>(
     record: &'a IdempotencyRecord,
@@ -92,6 +96,9 @@ fn encode_body<'a, Items>(
         ),
         RecordedBody::Refused(failure) => {
             RecordedBodyV1::Refused(failure.code.name(), &failure.detail)
+        }
+        RecordedBody::Replies(RecordedReplies { count, encoded }) => {
+            RecordedBodyV1::Replies(*count, encoded.as_deref().unwrap_or_default())
         }
         RecordedBody::Items(responses) => RecordedBodyV1::Items(items(responses, replicas)?),
     })
@@ -165,6 +172,11 @@ fn decode_body<Items>(
             ErrorCode::named(code),
             (*detail).to_owned(),
         ))),
+        RecordedBodyV1::Replies(count, encoded) => {
+            at_most("recorded replies", *count, REPLIES_MAX)?;
+            let encoded = (!encoded.is_empty()).then(|| Arc::from(*encoded));
+            RecordedBody::Replies(RecordedReplies { count: *count, encoded })
+        }
         RecordedBodyV1::Items(responses)
         | RecordedBodyV1::ShortLived(_, responses)
         | RecordedBodyV1::SubBatch(.., responses) => RecordedBody::Items(items(responses)?),

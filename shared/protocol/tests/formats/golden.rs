@@ -24,6 +24,7 @@ mod relative;
 mod requests;
 mod revisions;
 mod rows;
+mod sendings;
 mod spaces;
 mod stored;
 mod strategies;
@@ -431,7 +432,7 @@ fn every_golden_file_is_checked() {
     let names = names.chain([listeners::NAME, changing_quorums::NAME]).chain(tunnels::NAMES);
     let names = names.chain(protocol_6::NAMES).chain(claims::NAMES);
     let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES).chain(texts::NAMES);
-    let names = names.chain(expiry::NAMES).chain([sub_batches::NAME]);
+    let names = names.chain(expiry::NAMES).chain([sub_batches::NAME]).chain(sendings::NAMES);
     let names = names.chain(pages::NAMES).chain(redis::NAMES).chain(relative::NAMES);
     let names: BTreeSet<_> = names.map(|name| format!("{name}.hex")).collect();
     let files = fs::read_dir(folder()).unwrap().map(|file| file.unwrap().file_name());

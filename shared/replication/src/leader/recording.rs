@@ -8,12 +8,14 @@ use tombolo_resolvers::{VisibleItem, VisibleValue};
 
 use super::batch::Unrecorded;
 use super::item_write::Prepared;
-use super::write::PreparedEntry;
+use super::write::{ITEM_BYTES, PreparedEntry};
 use super::{Decided, DecidedItem, Effect, Leader, PerItem, WriteRefusal};
 use crate::idempotency::{
-    IdempotencyRecord, RecordedBody, RecordedConflict, RecordedResponse, RequestIdentity,
+    IdempotencyRecord, IdempotentRequest, RecordedBody, RecordedConflict, RecordedReplies,
+    RecordedResponse, RequestIdentity,
 };
 use crate::request::Returns;
+use crate::{Change, ItemDelta};
 
 impl Leader {
     fn may_omit_values(&self) -> bool {
@@ -90,6 +92,25 @@ impl Leader {
         };
         decided.change.idempotency =
             Some(IdempotencyRecord { request: identity.request, response, life_s, place: None });
+    }
+
+    /// Adds the `replies` of the commands that have made `change`. It keeps only their number if they do not fit.
+    pub fn record_replies(
+        &self,
+        change: &mut Change,
+        request: IdempotentRequest,
+        mut replies: RecordedReplies,
+    ) {
+        let entry_bytes = |it: &ItemDelta| ITEM_BYTES + it.key.as_str().len() + it.delta.bytes();
+        // Every change has room for a record of the size of an item's.
+        if replies.bytes() > ITEM_BYTES {
+            let used: usize = change.deltas().iter().map(entry_bytes).sum();
+            let room = self.change_bytes_max().saturating_sub(used);
+            if replies.bytes() > room.min(RecordedReplies::BYTES_MAX) {
+                replies.encoded = None;
+            }
+        }
+        change.idempotency = Some(replies.into_record(request));
     }
 }
 

@@ -194,3 +194,21 @@ fn only_answers_that_overlap_every_acknowledged_write_may_cut() {
     let alone = failed_over(&served_by_a(SEMI_SYNC).reconfigured(alone).unwrap());
     assert!(!alone.reign.may_cut(Takeover::Unplanned, 3, 3));
 }
+
+#[test]
+fn a_reign_has_settled_the_writes_of_earlier_ones_unless_they_may_merge() {
+    let fence = Some(Dot::new(replica("b"), 1));
+    let end = |epoch, fenced_by, cut| ReignEnd {
+        epoch,
+        replica: replica("a"),
+        accepted: 0,
+        fenced_by,
+        cut,
+    };
+    let ends = vec![end(1, fence, None), end(2, fence, Some(Cut::Open)), end(3, None, None)];
+    let reign = Reign { epoch: 4, ends, ..Reign::default() };
+    assert_eq!([1, 2, 3, 4].map(|epoch| reign.has_settled(epoch)), [false, true, true, true]);
+    assert_eq!([1, 2, 3, 4].map(|epoch| reign.has_fenced(epoch)), [true, true, false, false]);
+    assert!(!Reign { takeover: Some(Takeover::Planned), ..reign }.has_settled(3));
+    assert!(!Reign { epoch: 40, ..Reign::default() }.has_settled(2));
+}

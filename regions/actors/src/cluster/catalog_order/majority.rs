@@ -24,7 +24,8 @@ impl CatalogOrder {
 
     /// The number of voters; 0 until agreement has begun.
     pub(crate) fn voters(&self) -> usize {
-        self.agreement.status().voters().len()
+        let status = self.agreement.status.borrow();
+        status.snapshot.as_ref().map_or(0, |snapshot| snapshot.voters().count())
     }
 
     /// Returns once a majority has confirmed the leader since the call began, and this region has applied

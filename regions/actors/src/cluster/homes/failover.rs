@@ -9,11 +9,13 @@ use tokio::time::{sleep, sleep_until};
 use tombolo_causality::{CollectFew as _, RegionId};
 use tombolo_protocol::ProbeReply;
 use tombolo_replication::leader::ReignStep;
-use tombolo_replication::{LeaderFollower, Reconfiguration, Takeover, majority, successor};
+use tombolo_replication::{
+    LeaderFollower, Reconfiguration, TableDefinition, Takeover, majority, successor,
+};
 
 use super::{Homes, ROUND, WatchedTable};
 use crate::cluster::agreement::AgreementInput;
-use crate::host::clock::monotonic_ms;
+use crate::host::clock::{monotonic_ms, ms};
 
 /// With fewer voters no majority is left when the home fails.
 const VOTERS_MIN: usize = 3;
@@ -22,6 +24,23 @@ impl Homes {
     /// Returns the delay of a table's automatic failover, or `None` if it has none.
     pub(super) fn failover_after_ms(&self, settings: LeaderFollower) -> Option<u64> {
         settings.failover_after_ms.filter(|_| self.tables.catalog_order.voters() >= VOTERS_MIN)
+    }
+
+    /// Returns true if `table` has a home that fails over by itself.
+    pub fn fails_over(&self, table: &TableDefinition) -> bool {
+        let settings = table.shape.strategy.leader_follower();
+        settings.is_some_and(|settings| self.failover_after_ms(settings).is_some())
+    }
+
+    /// Returns the time for which `home` has been unfit. From `long` on, it takes the shortest time that a peer
+    /// reports, because only the own link may be cut.
+    pub async fn missing_for(&self, home: RegionId, long: Duration) -> Duration {
+        let mut missing_ms = self.replicas.unfit_ms(home);
+        if missing_ms >= ms(long) {
+            let replies = self.replicas.poll(Some(home), ROUND).await;
+            missing_ms = replies.iter().map(|reply| reply.silence_ms).fold(missing_ms, u64::min);
+        }
+        Duration::from_millis(missing_ms)
     }
 
     /// The delay after which a region is replaced where no table's setting applies. A dead leader of the

@@ -151,6 +151,7 @@ pub(crate) fn requests() -> Vec<(&'static str, ForwardedRequest)> {
                 table: "redis-0".into(),
                 body: b"*1\r\n$4\r\nPING\r\n".into(),
                 writes: true,
+                sending: None,
             },
         ),
         (

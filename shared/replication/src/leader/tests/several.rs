@@ -3,7 +3,7 @@
 use tombolo_datatypes::Element;
 
 use super::*;
-use crate::idempotency::{LedgerRecord, RequestIdentity};
+use crate::idempotency::{LedgerLimits, LedgerRecord, LedgerUse, RecordedReplies, RequestIdentity};
 use crate::request::{ItemValue, Returns};
 use crate::tentative::{CommitPoint, Tentative};
 use crate::{Holder, Redundancy};
@@ -234,4 +234,21 @@ fn many_redis_keys_share_a_change_once_all_members_read_it() {
     let count = Change::DELTAS_MAX + 1;
     let too_many = several(vec![command(t, "k", set); count]);
     assert_eq!(too_many.governing_table(&catalog), Err(WriteRefusal::TooManyKeys { count }));
+}
+
+#[test]
+fn replies_are_kept_up_to_their_own_bound_whatever_the_ledger_holds() {
+    let mut a = upgraded("a");
+    let mut change = define(&mut a, "t", DataType::Register);
+    let limits = LedgerLimits { ttl_ms: 1, bytes_max: 0 };
+    for (bytes, is_kept) in
+        [(RecordedReplies::BYTES_MAX, true), (RecordedReplies::BYTES_MAX + 1, false)]
+    {
+        let replies = RecordedReplies { count: 3, encoded: Some(vec![0; bytes].into()) };
+        a.record_replies(&mut change, identity(1).request, replies);
+        let record = limits.fitted(LedgerRecord::of(&change).unwrap(), LedgerUse::default());
+        let replies = record.record.response.body.replies().unwrap();
+        assert_eq!((replies.count, replies.encoded.is_some()), (3, is_kept));
+        assert_eq!((record.life_ms(limits), LedgerUse::of(&record).large_bytes), (60_000, 0));
+    }
 }
