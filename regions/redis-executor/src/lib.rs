@@ -32,6 +32,7 @@ mod open_keys;
 mod pipeline;
 mod procedure;
 mod read_set;
+mod recording;
 mod script_cache;
 mod store;
 mod unit;
