@@ -1,11 +1,12 @@
 //! A simulated process has no sockets for clients and no Lua. This server runs the production executor without them.
 //!
-//! Its one script is written in Rust. It counts the ways that commands take, and can plant a bug in combining.
+//! Its one script is written in Rust. It counts the ways that commands take, and can plant bugs in combining and in resends.
 
 use std::sync::Arc;
 
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_keyspace::{Abort, Script};
+use tombolo_protocol::{ForwardedRequest, ItemRequest};
 use tombolo_redis_executor::channel::{ChannelKind, ChannelMessage, Subscribers};
 use tombolo_redis_executor::{
     Combiner, ExecutionObserver, Executor, Frontend, RedisClient, ScriptLimits,
@@ -30,6 +31,7 @@ pub(crate) const LONG_DISCARD: &str = "long-discard";
 pub(crate) struct SimulatedRedis {
     executor: Arc<Executor>,
     combiner: Combiner,
+    mutant: Option<Mutant>,
 }
 
 /// A frontend that defines no tables and has no subscribers.
@@ -54,7 +56,7 @@ impl SimulatedRedis {
         let observer = Box::new(PathObserver { region: index, events, mutant });
         let executor =
             Executor::new(region.restricted(), discard, Arc::new(BareFrontend), observer);
-        let server = Arc::new(Self { executor, combiner: Combiner::default() });
+        let server = Arc::new(Self { executor, combiner: Combiner::default(), mutant });
         let handler: Arc<dyn ForwardHandler> = Arc::<Self>::clone(&server);
         region.peers().set_command_handler(&handler);
         server
@@ -69,7 +71,12 @@ impl SimulatedRedis {
 }
 
 impl ForwardHandler for SimulatedRedis {
-    fn answer(self: Arc<Self>, _: RegionId, request: ForwardRequest) -> ForwardAnswer {
+    fn answer(self: Arc<Self>, _: RegionId, mut request: ForwardRequest) -> ForwardAnswer {
+        if self.mutant == Some(Mutant::ResendKeyIgnored)
+            && let Some(body) = without_key(&request.body)
+        {
+            request.body = body;
+        }
         Box::pin(async move { self.executor.answer(&request, async |_, _| {}).await })
     }
 }
@@ -115,6 +122,14 @@ impl ExecutionObserver for PathObserver {
             replies.pop();
         }
     }
+}
+
+/// Returns forwarded commands without their idempotency key.
+fn without_key(body: &[u8]) -> Option<Vec<u8>> {
+    let mut forwarded = ForwardedRequest::decode(body).ok()?;
+    let ItemRequest::Commands { sending, .. } = &mut forwarded.request else { return None };
+    *sending = None;
+    forwarded.encode().ok()
 }
 
 /// Runs [`DISCARD`] or [`LONG_DISCARD`], and replies with what it has read.

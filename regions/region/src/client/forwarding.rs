@@ -1,7 +1,8 @@
 //! A region that cannot answer a call, such as a write to a table whose home is elsewhere, forwards it to a peer.
 //!
 //! A call travels in typed form, or as its HTTP request where that is impossible. The peer never forwards it again.
-//! If their link is cut, a third member passes it on. A write that may have been applied is never sent again.
+//! If their link is cut, a third member passes it on. Only [`resend`](super::resend) repeats a write that may
+//! have been applied.
 
 use std::time::Duration;
 

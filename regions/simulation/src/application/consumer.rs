@@ -169,7 +169,7 @@ impl<'a> Consumer<'a> {
         if workload.plan.mutant == Some(Mutant::StrandedChangesSkipped) {
             page.next.join(since);
         }
-        self.position = Some(page.next.into());
+        self.position = Some(TaggedVector { vector: page.next, tags: page.stranded });
     }
 
     /// Scans all tables, and returns them with the position of the first page.
