@@ -8,7 +8,7 @@ use tombolo_wan::{Wan, WanError, WanPlan};
 
 /// Returns a node's listeners, each at the next `address`.
 pub fn listeners(mut address: impl FnMut() -> SocketAddr) -> Listen {
-    Listen { api: address(), admin: address(), replication: address(), redis: None }
+    Listen { api: address(), admin: address(), replication: address(), redis: None, sentinel: None }
 }
 
 /// Returns each region's settings. They are the defaults, except for addresses and a directory in `folder`.

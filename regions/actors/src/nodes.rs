@@ -87,11 +87,13 @@ impl Nodes {
             admin: address(settings.listen.admin),
             replication: address(settings.listen.replication),
             redis: settings.listen.redis.map(address),
+            sentinel: settings.listen.sentinel.map(address),
             ..NodeRecord::default()
         };
         let metrics = NodeMetrics::default();
         let known = process.roster.change(&settings, |candidacy| {
             candidacy.own.redis.clone_from(&own.redis);
+            candidacy.own.sentinel.clone_from(&own.sentinel);
             candidacy.ask(node.id(), Standing::Waiting, None);
             candidacy.known.clone()
         });

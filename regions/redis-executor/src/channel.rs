@@ -17,6 +17,9 @@ const TABLE: &str = "redis-channels";
 /// The channel on which a sentinel names a new master.
 pub const SWITCH_MASTER: &[u8] = b"+switch-master";
 
+/// The channels whose messages give Sentinel clients an address to call.
+const ADDRESS_CHANNELS: [&[u8]; 3] = [SWITCH_MASTER, b"+sentinel", b"+reboot"];
+
 /// The longest channel or pattern.
 const CHANNEL_BYTES_MAX: usize = 512;
 
@@ -58,7 +61,7 @@ pub fn check_lengths(channel: &[u8], message: &[u8]) -> Result<(), Reply> {
 
 /// Checks a channel's name as if it were a key. No view can do that, because channels are not stored.
 pub fn check_grant(grants: &Grants, scope: Scope, channel: &[u8]) -> Result<(), Reply> {
-    if scope == Scope::Write && channel == SWITCH_MASTER {
+    if scope == Scope::Write && ADDRESS_CHANNELS.contains(&channel) {
         // Sentinel clients would send their tokens to the address in the message.
         return grants.check_unconfined(Scope::Administer).map_err(error_reply);
     }

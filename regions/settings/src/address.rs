@@ -34,7 +34,9 @@ impl PeerAddress {
         self.port
     }
 
-    pub(crate) fn with_port(&self, port: u16) -> Self {
+    /// Returns the same host with another port.
+    #[must_use]
+    pub fn with_port(&self, port: u16) -> Self {
         Self { host: self.host.clone(), port }
     }
 }

@@ -236,8 +236,10 @@ pub enum SettingsError {
         cause: Box<Self>,
     },
     /// Two spaces would contend for one port.
-    #[error("listen.redis uses port {port}, as the space {space} does; change one of them")]
+    #[error("{key} uses port {port}, as the space {space} does; change one of them")]
     RedisPortTaken {
+        /// The listener's setting.
+        key: &'static str,
         /// The other space.
         space: SpaceName,
         /// The port.

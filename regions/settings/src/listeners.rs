@@ -29,6 +29,9 @@ section! {
         "replication" replication: SocketAddr [None] = loopback(7_403), ADDRESS;
         /// The address for Redis clients. It follows tls.api and shares the connection limit of the API.
         "redis" redis: Option<SocketAddr> [None] = None, OPTIONAL_ADDRESS;
+        /// The address for Redis clients that demand a real sentinel, such as StackExchange.Redis. It serves only
+        /// Sentinel's commands. It needs listen.redis, and has the same TLS, tokens and connection limit.
+        "sentinel" sentinel: Option<SocketAddr> [None] = None, OPTIONAL_ADDRESS;
     }
 }
 
@@ -80,13 +83,24 @@ impl Http {
 }
 
 impl Listen {
+    /// Returns the listeners for Redis clients that are on, each with its key.
+    pub(super) fn for_redis_clients(
+        &self,
+    ) -> impl Iterator<Item = (&'static str, SocketAddr)> + use<> {
+        let listeners = [("listen.redis", self.redis), ("listen.sentinel", self.sentinel)];
+        listeners.into_iter().filter_map(|(key, address)| Some((key, address?)))
+    }
+
     pub(super) fn check(&self) -> Result<(), SettingsError> {
+        if self.sentinel.is_some() && self.redis.is_none() {
+            return Err(SettingsError::NeededBy { key: "listen.redis", by: "listen.sentinel" });
+        }
         let mut listeners = vec![
             ("listen.api", self.api),
             ("listen.admin", self.admin),
             ("listen.replication", self.replication),
         ];
-        listeners.extend(self.redis.map(|address| ("listen.redis", address)));
+        listeners.extend(self.for_redis_clients());
         for (index, (second, address)) in listeners.iter().enumerate() {
             let before = &listeners[..index];
             if let Some((first, _)) = before.iter().find(|(_, other)| collide(*other, *address)) {
@@ -116,7 +130,7 @@ mod tests {
             api: api.parse().unwrap(),
             admin: admin.parse().unwrap(),
             replication: replication.parse().unwrap(),
-            redis: None,
+            ..Listen::default()
         }
     }
 
@@ -129,6 +143,22 @@ mod tests {
         ] {
             assert_eq!(accepted.check().ok(), Some(()), "{accepted:?}");
         }
+    }
+
+    #[test]
+    fn a_sentinel_listener_needs_a_redis_listener_on_another_port() {
+        let check = |redis| {
+            let listen = Listen { redis, sentinel: Some(loopback(1)), ..Listen::default() };
+            listen.check().map_err(|error| error.to_string())
+        };
+        assert_eq!(check(Some(loopback(2))), Ok(()));
+        assert_eq!(
+            check(None).unwrap_err(),
+            "listen.redis is not set, but listen.sentinel needs it"
+        );
+        assert!(
+            check(Some(loopback(1))).unwrap_err().starts_with("listen.redis and listen.sentinel")
+        );
     }
 
     #[test]

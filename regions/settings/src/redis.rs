@@ -24,12 +24,12 @@ section! {
         "notify_keyspace_events" notify_keyspace_events: KeyspaceEvents [None] =
             KeyspaceEvents::default(),
             Allowed::Form("Redis's letters, such as Ex, or an empty string for none");
-        /// The address that this region names to Sentinel clients. The default is the one that the client has
-        /// reached. Set it behind NAT, a load balancer or a mapped port.
+        /// The address at which Sentinel clients find this region's Redis listener. The default follows from
+        /// listen.redis and the region's host. Set it behind NAT, a load balancer or a mapped port.
         "advertise" advertise: Option<PeerAddress> [None] = None,
             Allowed::Form("host:port, or an empty string for the default");
-        /// Further names that `SENTINEL MASTERS` lists, beside `mymaster` and other usual ones. redis-py looks
-        /// for its service's name there.
+        /// Further names that `SENTINEL MASTERS` lists, beside the regions, `mymaster` and other usual ones.
+        /// redis-py looks for its service's name there.
         "master_names" master_names: Vec<String> [None] = Vec::new(),
             Allowed::Form("up to 64 names");
     }

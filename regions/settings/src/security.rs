@@ -25,6 +25,8 @@ pub enum Listener {
     Replication,
     /// The optional socket for Redis clients.
     Redis,
+    /// The optional socket that serves only Sentinel's commands.
+    Sentinel,
 }
 
 /// A listener's use of TLS.
@@ -67,7 +69,7 @@ section! {
         /// TLS between regions, with a certificate on both sides. With `optional`, a region also accepts
         /// plain text, and falls back to it.
         "replication" replication: TlsMode [None] = TlsMode::Off, MODE;
-        /// TLS on the API and Redis listeners. With `optional`, their ports also serve plain text.
+        /// TLS on the API, Redis and Sentinel listeners. With `optional`, their ports also serve plain text.
         "api" api: TlsMode [None] = TlsMode::Off, MODE;
         /// HTTPS on the admin listener. With `optional`, the port also serves plain HTTP.
         "admin" admin: TlsMode [None] = TlsMode::Off, MODE;
@@ -86,7 +88,8 @@ section! {
 
 impl Listener {
     /// All listeners, in the order of their discriminants.
-    pub const ALL: [Self; 4] = [Self::Api, Self::Admin, Self::Replication, Self::Redis];
+    pub const ALL: [Self; 5] =
+        [Self::Api, Self::Admin, Self::Replication, Self::Redis, Self::Sentinel];
 
     /// Returns its key in `[listen]`.
     pub fn name(self) -> &'static str {
@@ -95,13 +98,16 @@ impl Listener {
             Self::Admin => "admin",
             Self::Replication => "replication",
             Self::Redis => "redis",
+            Self::Sentinel => "sentinel",
         }
     }
 
     /// Returns the settings that protect it.
     pub fn protection(self) -> &'static str {
         match self {
-            Self::Api | Self::Redis => "tls.api = \"required\" and security.tokens = true",
+            Self::Api | Self::Redis | Self::Sentinel => {
+                "tls.api = \"required\" and security.tokens = true"
+            }
             Self::Admin => "tls.admin = \"required\" and security.tokens = true",
             Self::Replication => "tls.replication = \"required\"",
         }
@@ -112,7 +118,7 @@ impl TlsSettings {
     /// Returns the mode of `listener`.
     pub fn mode(&self, listener: Listener) -> TlsMode {
         match listener {
-            Listener::Api | Listener::Redis => self.api,
+            Listener::Api | Listener::Redis | Listener::Sentinel => self.api,
             Listener::Admin => self.admin,
             Listener::Replication => self.replication,
         }
@@ -132,6 +138,7 @@ impl Settings {
             Listener::Admin => Some(self.listen.admin),
             Listener::Replication => Some(self.listen.replication),
             Listener::Redis => self.listen.redis,
+            Listener::Sentinel => self.listen.sentinel,
         }
     }
 
@@ -227,6 +234,12 @@ mod tests {
         let tls = format!("[tls]\napi = 'required'\n{FILES}");
         assert!(load(&format!("{exposed}\n{tls}")).is_err());
         assert!(load(&format!("{exposed}\nsecurity.tokens = true\n{tls}")).is_ok());
+    }
+
+    #[test]
+    fn the_sentinel_listener_needs_the_protection_of_the_api() {
+        let exposed = "listen = { redis = '127.0.0.1:4', sentinel = '0.0.0.0:6' }";
+        assert_eq!(load(exposed).unwrap().unprotected(), [Listener::Sentinel]);
     }
 
     #[test]

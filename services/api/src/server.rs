@@ -36,7 +36,7 @@ use tokio::time::timeout;
 use tombolo_region::metrics::Page;
 use tombolo_region::{Nodes, Process, Supervisor, Witness};
 use tombolo_replication::space::SpaceName;
-use tombolo_settings::Settings;
+use tombolo_settings::{Listener, Settings};
 
 use self::api::SharedParts;
 use self::dispatcher::Dispatcher;
@@ -65,8 +65,8 @@ pub struct Listeners {
     pub api: TcpListener,
     /// The socket for operators.
     pub admin: TcpListener,
-    /// The sockets for Redis clients, each with its space. They share the threads and the connection limit of `api`.
-    pub redis: Vec<(SpaceName, TcpListener)>,
+    /// The Redis and Sentinel listeners, each with its space. They share the threads and the connection limit of `api`.
+    pub redis: Vec<(SpaceName, Listener, TcpListener)>,
 }
 
 /// The running servers of a process. They ignore signals, so the caller must stop them.

@@ -140,6 +140,18 @@ impl Channels {
         let mut outboxes = subscriptions.names.get(channel).into_iter().flatten();
         outboxes.any(|other| Arc::ptr_eq(other, outbox))
     }
+
+    /// Returns the patterns of one subscriber that match `channel`.
+    pub(crate) fn matching_patterns(
+        &self,
+        channel: &[u8],
+        outbox: &Arc<SubscriberOutbox>,
+    ) -> Vec<Bytes> {
+        let subscriptions = lock(&self.subscriptions);
+        let is_own = |other: &Arc<SubscriberOutbox>| Arc::ptr_eq(other, outbox);
+        let matching = receivers(&subscriptions, ChannelKind::Ordinary, channel, is_own);
+        matching.filter_map(|(pattern, _)| pattern.cloned()).collect()
+    }
 }
 
 impl Subscribers for Channels {

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use tombolo_api::mount::Socket;
 use tombolo_replication::access::Principal;
 use tombolo_resp::{Bytes, Protocol};
+use tombolo_settings::Listener;
 use tombolo_tls::TlsStream;
 
 use crate::channels::SubscriberOutbox;
@@ -44,6 +45,7 @@ pub(crate) struct ClientEntry {
 /// The facts of a connection that never change.
 #[derive(Debug)]
 pub(crate) struct ClientSocket {
+    pub(crate) listener: Listener,
     pub(crate) remote: SocketAddr,
     pub(crate) local: SocketAddr,
     pub(crate) descriptor: RawFd,
@@ -92,7 +94,7 @@ pub(crate) enum Blockage {
 }
 
 impl ClientSocket {
-    pub(crate) fn of(socket: &Socket) -> io::Result<Self> {
+    pub(crate) fn of(listener: Listener, socket: &Socket) -> io::Result<Self> {
         let (stream, server_name) = match socket {
             Socket::Left(stream) => (stream, None),
             Socket::Right(tls) => match &**tls {
@@ -105,12 +107,18 @@ impl ClientSocket {
         // A listener on `[::]` shows the addresses of IPv4 in the form of IPv6.
         let canonical = |address: SocketAddr| (address.ip().to_canonical(), address.port()).into();
         Ok(Self {
+            listener,
             remote: canonical(stream.peer_addr()?),
             local: canonical(stream.local_addr()?),
             descriptor: stream.as_raw_fd(),
             is_tls: matches!(socket, Socket::Right(_)),
             server_name: server_name.map(str::to_owned),
         })
+    }
+
+    /// True if it has arrived at the Sentinel listener, which serves no data.
+    pub(crate) fn is_to_sentinel(&self) -> bool {
+        self.listener == Listener::Sentinel
     }
 }
 

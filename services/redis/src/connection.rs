@@ -97,7 +97,7 @@ enum Wakeup {
 }
 
 pub(crate) async fn serve(server: Arc<ServerState>, socket: Socket, admission: Admission) {
-    let registration = match ClientSocket::of(&socket) {
+    let registration = match ClientSocket::of(admission.listener(), &socket) {
         Ok(facts) => server.clients.register(facts),
         Err(error) => return tracing::debug!(%error, "a Redis connection broke"),
     };
@@ -127,7 +127,7 @@ pub(crate) async fn serve(server: Arc<ServerState>, socket: Socket, admission: A
         pending: PendingCommands::default(),
         multi: None,
         tracking: None,
-        subscriptions: Subscriptions::new(&server, &registration.entry.outbox),
+        subscriptions: Subscriptions::new(&server, &registration.entry),
         server: Arc::clone(&server),
     };
     while connection.turn().await.is_ok() {}

@@ -99,7 +99,7 @@ impl Redis {
             channels,
             clients: ClientRegistry::default(),
             peers: PeerListeners::new(region.memory()),
-            sentinel: Sentinel::default(),
+            sentinel: Sentinel::new(region),
             statistics: Statistics::default(),
             events,
             tracking: Mutex::new(TrackingTable::new(memory_share(region, TRACKING_BYTES_MAX))),
@@ -121,6 +121,7 @@ impl Redis {
             tasks.push(spawn_local(Arc::clone(&server).receive_reports()));
             tasks.push(spawn_local(Arc::clone(&server).send_reports()));
             tasks.push(spawn_local(Arc::clone(&server).move_clients()));
+            tasks.push(spawn_local(Arc::clone(&server).follow_masters()));
             tasks.push(spawn_local(Arc::clone(&server).measure_rate()));
         }
         Arc::new(Self { server, tasks })

@@ -4,6 +4,7 @@
 //! Listeners report to each other once a second, and soon after a change. A peer counts only while its link works.
 
 mod counts;
+mod news;
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -12,7 +13,9 @@ use std::sync::{Arc, Mutex};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 use tombolo_causality::{CollectFew as _, RegionId};
-use tombolo_protocol::{ChannelDigest, ListenerReport, ListenerStatus, Publication};
+use tombolo_protocol::{
+    ChannelDigest, ListenerReport, ListenerStatus, Publication, SentinelStatus,
+};
 use tombolo_region::host;
 use tombolo_region::memory::{MemoryBudget, Reservation, SMALL_BYTES};
 
@@ -56,7 +59,10 @@ struct ListenerTable {
 #[derive(Debug)]
 struct PeerListener {
     status: ListenerStatus,
+    sentinel: SentinelStatus,
     heard_at: Instant,
+    /// False from the loss of its link to its next report. It may have restarted meanwhile.
+    is_current: bool,
     /// True if it waits for a confirmation.
     awaits_report: bool,
     sender: CountsSender,
@@ -133,14 +139,18 @@ impl ListenerTable {
     fn receive(&mut self, region: RegionId, report: ListenerReport) {
         let peer = self.peers.entry(region).or_insert_with(|| PeerListener {
             status: ListenerStatus::default(),
+            sentinel: SentinelStatus::default(),
             heard_at: Instant::now(),
+            is_current: true,
             awaits_report: false,
             // Half of the range leaves room to count.
             sender: CountsSender::new(&self.own, host::fast_random() / 2),
             copy: CountsCopy::default(),
         });
         peer.status = report.status;
+        peer.sentinel = report.sentinel.unwrap_or_default();
         peer.heard_at = Instant::now();
+        peer.is_current = true;
         peer.sender.confirm(report.applied, &self.own);
         if let Some(update) = &report.update {
             peer.copy.apply(update);
@@ -167,7 +177,9 @@ impl ListenerTable {
                 applied = peer.copy.applied;
             }
             if is_due {
-                reports.push((*region, ListenerReport { status: status.clone(), applied, update }));
+                let report =
+                    ListenerReport { status: status.clone(), applied, update, sentinel: None };
+                reports.push((*region, report));
             }
         }
         reports
@@ -196,19 +208,22 @@ impl ServerState {
 
     /// Reports to the other regions, until the task is aborted.
     pub(crate) async fn send_reports(self: Arc<Self>) {
-        let mut reported = ListenerStatus::default();
+        let mut reported = (ListenerStatus::default(), SentinelStatus::default());
         let mut reported_at = Instant::now();
         loop {
-            let status = self.listener_status();
             let has_new_link = self.check_links();
+            let status = (self.listener_status(), self.sentinel_status());
             let mut to = ReportTo::ThoseWithNews;
             if has_new_link || status != reported || reported_at.elapsed() >= REPORT_INTERVAL {
                 to = ReportTo::All;
                 reported = status;
                 reported_at = Instant::now();
             }
-            let reports = lock(&self.peers.table).reports(&reported, to);
-            for (region, report) in reports {
+            let (listener, sentinel) = &reported;
+            let reports = lock(&self.peers.table).reports(listener, to);
+            let upgraded = self.region.connected_peers(SentinelStatus::PROTOCOL_MIN);
+            for (region, mut report) in reports {
+                report.sentinel = upgraded.contains(&region).then(|| sentinel.clone());
                 self.send_report(region, &report);
             }
             sleep(GATHERING).await;
@@ -226,6 +241,11 @@ impl ServerState {
         let members = self.region.members();
         let mut table = lock(&self.peers.table);
         let has_new_link = connected.iter().any(|region| !table.connected.contains(region));
+        for region in core::mem::take(&mut table.connected) {
+            if let Some(peer) = table.peers.get_mut(&region) {
+                peer.is_current &= connected.contains(&region);
+            }
+        }
         table.connected = connected;
         table.peers.retain(|region, _| members.contains(*region));
         table.charge_memory();

@@ -1,21 +1,26 @@
 //! Redis clients know one way to find another server: they ask a list of sentinels for the master.
 //!
-//! Every region takes writes, so each listener is a sentinel that names itself while its region is ready. There is no
-//! election. This module knows the names and addresses, and makes clients ask again when a region stops being ready.
+//! Every region takes writes and is a sentinel, so there is no election. A master has one of two kinds of name:
+//!
+//! - A region's name means that region or its [successor](Succession), whichever region is asked.
+//! - Any other name means the region that is asked, while that is ready.
 
-use core::net::IpAddr;
+mod addresses;
+mod switches;
+
 use core::sync::atomic::{AtomicBool, Ordering};
-use core::time::Duration;
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
 
-use tokio::time::{Instant, sleep};
-use tombolo_protocol::ListenerStatus;
+use tombolo_causality::RegionId;
+use tombolo_keyspace::{Readiness, Succession};
+use tombolo_protocol::{ListenerAddresses, ListenerStatus, SentinelStatus};
 use tombolo_redis_executor::channel::SWITCH_MASTER;
-use tombolo_resp::Reply;
-use tombolo_settings::{PeerAddress, TlsMode};
+use tombolo_region::RestrictedRegion;
+use tombolo_settings::PeerAddress;
 
-use crate::clients::ClientSocket;
+use crate::channels::Channels;
+use crate::clients::{ClientEntry, ClientSocket};
 use crate::peers::CHECK_INTERVAL;
 use crate::{ServerState, lock};
 
@@ -29,27 +34,60 @@ const ASKED_NAMES_MAX: usize = 16;
 /// The length of such a name.
 const ASKED_NAME_BYTES_MAX: usize = 128;
 
-/// A region keeps its clients if it is ready again within this time.
-const GRACE: Duration = Duration::from_secs(1);
-
 /// The channels and patterns to which Sentinel clients subscribe. Every token may do so.
-const EVENTS: [&[u8]; 8] = [
+const EVENTS: [&[u8]; 11] = [
     SWITCH_MASTER,
     b"switch-master",
     b"+sentinel",
     b"+slave",
     b"+slave-reconf-done",
     b"+replica-reconf-done",
+    b"+sdown",
+    b"-sdown",
+    b"+reboot",
     b"[-+]sdown",
     b"[-+]odown",
 ];
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Sentinel {
     /// True once a client has asked for a master.
     is_used: AtomicBool,
-    /// The oldest is first.
-    asked_names: Mutex<VecDeque<String>>,
+    asked_names: Mutex<AskedNames>,
+    succession: Mutex<Succession>,
+    /// The subscriptions of the Sentinel listener. They get no message of an application.
+    channels: Channels,
+}
+
+/// The names of masters that mean no region. The oldest is first.
+#[derive(Debug, Default)]
+struct AskedNames(VecDeque<String>);
+
+/// The Redis listener that a name means.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Master {
+    /// This region's, at the address that suits the client.
+    Here,
+    At(PeerAddress),
+}
+
+/// The reason why a name has no master.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NoMaster {
+    /// The name means this region, which is not ready.
+    NotReady,
+    /// No region is ready, or this one has yet to hear from the others.
+    Unknown,
+    /// The master's region announces no address.
+    NoAddress(RegionId),
+}
+
+/// The sentinel of another region.
+#[derive(Debug)]
+pub(crate) struct OtherSentinel {
+    pub(crate) region: RegionId,
+    pub(crate) address: PeerAddress,
+    pub(crate) is_ready: bool,
 }
 
 pub(crate) fn is_event(channel: &[u8]) -> bool {
@@ -57,156 +95,153 @@ pub(crate) fn is_event(channel: &[u8]) -> bool {
 }
 
 impl Sentinel {
-    pub(crate) fn record_question(&self, name: Option<&[u8]>) {
-        self.is_used.store(true, Ordering::Relaxed);
-        let Some(name) = name else { return };
-        // A space would forge an address in `+switch-master`.
-        if !(1..=ASKED_NAME_BYTES_MAX).contains(&name.len())
-            || !name.iter().all(u8::is_ascii_graphic)
-        {
-            return;
+    pub(crate) fn new(region: &RestrictedRegion) -> Self {
+        let freeze = CHECK_INTERVAL + region.settings().replication.silence_max / 2;
+        Self {
+            is_used: AtomicBool::new(false),
+            asked_names: Mutex::default(),
+            succession: Mutex::new(Succession::new(freeze)),
+            channels: Channels::default(),
         }
-        let mut names = lock(&self.asked_names);
-        if names.iter().all(|known| known.as_bytes() != name) {
-            if names.len() == ASKED_NAMES_MAX {
-                names.pop_front();
+    }
+}
+
+impl AskedNames {
+    fn add(&mut self, name: &[u8]) {
+        // A space would forge an address in `+switch-master`.
+        let is_valid = (1..=ASKED_NAME_BYTES_MAX).contains(&name.len())
+            && name.iter().all(u8::is_ascii_graphic);
+        if is_valid && self.0.iter().all(|known| known.as_bytes() != name) {
+            if self.0.len() == ASKED_NAMES_MAX {
+                self.0.pop_front();
             }
-            names.push_back(String::from_utf8_lossy(name).into_owned());
+            self.0.push_back(String::from_utf8_lossy(name).into_owned());
         }
     }
 }
 
 impl ServerState {
+    /// Records that a client has asked for one master, or for all.
+    pub(crate) fn record_question(&self, name: Option<&[u8]>) {
+        self.sentinel.is_used.store(true, Ordering::Relaxed);
+        if let Some(name) = name.filter(|name| self.named_region(name).is_none()) {
+            lock(&self.sentinel.asked_names).add(name);
+        }
+    }
+
+    /// Returns the subscriptions of a client's listener.
+    pub(crate) fn channels_of(&self, client: &ClientEntry) -> &Channels {
+        if client.socket.is_to_sentinel() { &self.sentinel.channels } else { &self.channels }
+    }
+
     /// Returns the names for clients that do not say which one they want.
     pub(crate) fn master_names(&self) -> BTreeSet<String> {
         let mut names = BTreeSet::from(USUAL_NAMES.map(str::to_owned));
+        names.extend(self.named_regions().iter().map(RegionId::to_string));
         names.extend(self.region.settings().redis.master_names.iter().cloned());
-        names.extend(lock(&self.sentinel.asked_names).iter().cloned());
+        names.extend(lock(&self.sentinel.asked_names).0.iter().cloned());
         names.extend(self.peers.known().into_values().flat_map(|status| status.master_names));
         names
     }
 
-    /// Returns the master for a client.
-    ///
-    /// A region that is not ready names another only by an address that an operator has set. A wrong guess would keep
-    /// the client from asking its next sentinel.
-    pub(crate) fn master_address(&self, socket: &ClientSocket) -> Option<PeerAddress> {
-        if self.region.is_serving() {
-            return Some(self.address_for(socket));
+    /// Returns the regions that give a master its name. A removed one keeps it, because its clients do.
+    fn named_regions(&self) -> Vec<RegionId> {
+        let members = self.region.members();
+        let removed = members.removed().iter().map(|removed| removed.region);
+        members.listed().iter().map(|member| member.region).chain(removed).collect()
+    }
+
+    fn named_region(&self, name: &[u8]) -> Option<RegionId> {
+        self.named_regions().into_iter().find(|region| region.as_str().as_bytes() == name)
+    }
+
+    /// Returns the master of a name, for the client of `socket`.
+    pub(crate) fn master_address(
+        &self,
+        name: &[u8],
+        socket: &ClientSocket,
+    ) -> Result<PeerAddress, NoMaster> {
+        let master = match self.named_region(name) {
+            Some(named) => self.master_named_after(named)?,
+            None if self.region.is_serving() => Master::Here,
+            None => Master::At(self.nearest_advertised().ok_or(NoMaster::NotReady)?),
+        };
+        Ok(self.address_of(&master, socket))
+    }
+
+    fn master_named_after(&self, named: RegionId) -> Result<Master, NoMaster> {
+        let own = self.region.name();
+        let readiness =
+            if self.region.is_serving() { Readiness::Ready } else { Readiness::NotReady };
+        let members = self.region.members();
+        let regions = members.listed().iter().map(|member| member.region);
+        let master = lock(&self.sentinel.succession).master(named, regions, (own, readiness));
+        let master = master.ok_or(NoMaster::Unknown)?;
+        if master == own {
+            // Clients compare the answers, so this region names the address that the others name.
+            let announced = self.announced_address().filter(|_| members.listed().len() > 1);
+            return Ok(announced.map_or(Master::Here, Master::At));
         }
+        let news = self.peer_news().remove(&master).ok_or(NoMaster::Unknown)?;
+        news.addresses.redis.parse().ok().map(Master::At).ok_or(NoMaster::NoAddress(master))
+    }
+
+    /// A wrong guess would keep a client from asking its next sentinel, so only an operator's address counts.
+    fn nearest_advertised(&self) -> Option<PeerAddress> {
         let (_, status) =
             self.peers.ready().into_iter().find(|(_, status)| status.is_advertised)?;
         status.address.parse().ok()
     }
 
-    /// Returns the address at which a client can reach this listener again.
-    fn address_for(&self, socket: &ClientSocket) -> PeerAddress {
-        if let Some(address) = &self.region.settings().redis.advertise {
-            return address.clone();
+    fn address_of(&self, master: &Master, socket: &ClientSocket) -> PeerAddress {
+        match master {
+            Master::Here => self.address_for(socket),
+            Master::At(address) => address.clone(),
         }
-        let port = socket.local.port();
-        // The certificate must name the host. Some clients check that, but send no server name.
-        let certified = match &socket.server_name {
-            Some(name) => format!("{name}:{port}").parse().ok(),
-            None if socket.is_tls && !socket.local.ip().is_loopback() => {
-                self.member_host(port).filter(|address| !is_loopback(address))
-            }
-            None => None,
-        };
-        certified.unwrap_or_else(|| socket.local.into())
     }
 
-    /// Returns `port` on the host that the other regions dial.
-    fn member_host(&self, port: u16) -> Option<PeerAddress> {
-        let members = self.region.members();
-        let (host, _) = members.member(self.region.name())?.address.as_str().rsplit_once(':')?;
-        format!("{host}:{port}").parse().ok()
-    }
-
-    /// Returns the likely address of this listener for the clients of other regions.
-    fn guess_address(&self) -> Option<PeerAddress> {
-        let settings = self.region.settings();
-        let bound = settings.listen.redis.filter(|address| address.port() != 0)?;
-        let member = self.member_host(bound.port())?;
-        if bound.ip().is_loopback() && !is_loopback(&member) {
-            return None;
+    /// Returns the other regions' listeners of the kind that `socket` has reached.
+    ///
+    /// For a region's name they come in alphabetical order. For another name the nearest ready one is first.
+    pub(crate) fn other_sentinels(&self, name: &[u8], socket: &ClientSocket) -> Vec<OtherSentinel> {
+        let is_named_after_region = self.named_region(name).is_some();
+        let nearest: Vec<_> = self.peers.ready().into_iter().map(|(region, _)| region).collect();
+        let mut sentinels = Vec::new();
+        for (region, news) in self.peer_news() {
+            let ListenerAddresses { redis, sentinel } = news.addresses;
+            let address = if socket.is_to_sentinel() { sentinel } else { redis };
+            let Ok(address) = address.parse() else { continue };
+            let is_ready = if is_named_after_region {
+                lock(&self.sentinel.succession).readiness(region) == Some(Readiness::Ready)
+            } else {
+                nearest.contains(&region)
+            };
+            sentinels.push(OtherSentinel { region, address, is_ready });
         }
-        let needs_host = bound.ip().is_unspecified() || settings.tls.api != TlsMode::Off;
-        Some(if needs_host { member } else { bound.into() })
+        if !is_named_after_region {
+            sentinels.sort_by_key(|other| {
+                nearest.iter().position(|region| *region == other.region).unwrap_or(usize::MAX)
+            });
+        }
+        sentinels
     }
 
     pub(crate) fn listener_status(&self) -> ListenerStatus {
-        let advertised = &self.region.settings().redis.advertise;
-        let address = advertised.clone().or_else(|| self.guess_address());
         ListenerStatus {
-            address: address.map(|address| address.to_string()).unwrap_or_default(),
-            is_advertised: advertised.is_some(),
+            address: self.announced_address().map(|it| it.to_string()).unwrap_or_default(),
+            is_advertised: self.region.settings().redis.advertise.is_some(),
             is_ready: self.region.is_serving(),
-            master_names: lock(&self.sentinel.asked_names).iter().cloned().collect(),
+            master_names: lock(&self.sentinel.asked_names).0.iter().cloned().collect(),
         }
     }
 
-    /// Moves Sentinel clients away from regions that stop being ready, until the task is aborted.
-    pub(crate) async fn move_clients(self: Arc<Self>) {
-        // It is `None` once the clients are closed. Those that return have chosen this region, and may still read.
-        let mut last_ready = None;
-        let mut others = Vec::new();
-        loop {
-            let before = core::mem::replace(&mut others, self.peers.ready());
-            if self.region.is_serving() {
-                last_ready = Some(Instant::now());
-                for (region, status) in before {
-                    if others.iter().all(|(other, _)| *other != region) {
-                        self.announce_switch(&status);
-                    }
-                }
-            } else if !others.is_empty() && last_ready.take_if(|at| at.elapsed() >= GRACE).is_some()
-            {
-                let is_used = self.sentinel.is_used.load(Ordering::Relaxed)
-                    || others.iter().any(|(_, status)| !status.master_names.is_empty());
-                if is_used {
-                    self.close_clients();
-                }
-            }
-            sleep(CHECK_INTERVAL).await;
+    pub(crate) fn sentinel_status(&self) -> SentinelStatus {
+        SentinelStatus {
+            address: self.announced_sentinel_address().map(|it| it.to_string()).unwrap_or_default(),
+            is_used: self.sentinel.is_used.load(Ordering::Relaxed),
+            ready: self.peers.heard_ready(),
         }
     }
-
-    /// Closes all connections, because those of Sentinel clients look like any other.
-    fn close_clients(&self) {
-        let clients = self.clients.all();
-        tracing::warn!(
-            connections = clients.len(),
-            "this region is not ready, so it closes its Redis connections; Sentinel clients move to another region"
-        );
-        for client in clients {
-            self.clients.kill(&client);
-        }
-    }
-
-    /// Offers this listener in place of a lost one. Jedis asks no sentinel again, and waits for this message.
-    fn announce_switch(&self, lost: &ListenerStatus) {
-        let names = self.master_names();
-        let lost = lost.address.parse::<PeerAddress>();
-        for client in self.clients.all() {
-            if !self.channels.is_subscribed(SWITCH_MASTER, &client.outbox) {
-                continue;
-            }
-            let new = self.address_for(&client.socket);
-            let old = lost.as_ref().unwrap_or(&new);
-            for name in &names {
-                let text =
-                    format!("{name} {} {} {} {}", old.host(), old.port(), new.host(), new.port());
-                let parts =
-                    vec![Reply::bulk("message"), Reply::bulk(SWITCH_MASTER), Reply::bulk(text)];
-                self.push(&client, Reply::Push(parts));
-            }
-        }
-    }
-}
-
-fn is_loopback(address: &PeerAddress) -> bool {
-    address.host() == "localhost" || address.host().parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
 }
 
 #[cfg(test)]
@@ -215,12 +250,12 @@ mod tests {
 
     #[test]
     fn a_sentinel_remembers_a_few_short_names() {
-        let sentinel = Sentinel::default();
+        let mut names = AskedNames::default();
         let numbers: Vec<_> = (0..=ASKED_NAMES_MAX).map(|number| number.to_string()).collect();
         let ignored = ["5".to_owned(), "a b".to_owned(), "x".repeat(ASKED_NAME_BYTES_MAX + 1)];
         for name in numbers.iter().chain(&ignored) {
-            sentinel.record_question(Some(name.as_bytes()));
+            names.add(name.as_bytes());
         }
-        assert_eq!(*lock(&sentinel.asked_names), &numbers[1..]);
+        assert_eq!(names.0, &numbers[1..]);
     }
 }

@@ -15,7 +15,7 @@ use tokio::net::TcpStream;
 use tombolo_api::{Listeners, Servers};
 use tombolo_redis::Redis;
 use tombolo_region::Region;
-use tombolo_settings::Settings;
+use tombolo_settings::{Listener, Settings};
 use tombolo_storage::disk::RealDisk;
 
 #[global_allocator]
@@ -91,7 +91,8 @@ async fn each_path_stays_within_its_allocations() {
     let [api, admin, redis] = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
     let [api_address, redis_address] =
         [&api, &redis].map(|listener| listener.local_addr().unwrap());
-    let listeners = Listeners { api, admin, redis: vec![(settings.space_name(), redis)] };
+    let listeners =
+        Listeners { api, admin, redis: vec![(settings.space_name(), Listener::Redis, redis)] };
     let disk = Arc::new(RealDisk::open(directory.path()).unwrap());
     let region = Region::start_on(disk, settings).await.unwrap();
     let servers = Servers::open(region.process(), region.settings(), listeners).unwrap();

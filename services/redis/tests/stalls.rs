@@ -19,7 +19,7 @@ use tombolo_api::{Listeners, ServedRegion, Servers};
 use tombolo_redis::Redis;
 use tombolo_region::Region;
 use tombolo_region::memory::Purpose;
-use tombolo_settings::Settings;
+use tombolo_settings::{Listener, Settings};
 use tombolo_storage::disk::RealDisk;
 
 /// The size of the kernel's buffers, which must not take a whole reply.
@@ -63,7 +63,11 @@ impl TestServer {
         socket.set_send_buffer_size(SOCKET_BYTES).unwrap();
         socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
         let address = socket.local_addr().unwrap();
-        let redis = vec![(settings.space_name(), socket.listen(8).unwrap().into_std().unwrap())];
+        let redis = vec![(
+            settings.space_name(),
+            Listener::Redis,
+            socket.listen(8).unwrap().into_std().unwrap(),
+        )];
         let [api, admin] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
         let listeners = Listeners { api, admin, redis };
         let disk = Arc::new(RealDisk::open(directory.path()).unwrap());

@@ -16,6 +16,7 @@ mod open_key;
 mod random;
 mod script;
 mod store;
+mod succession;
 #[cfg(test)]
 mod tests;
 mod transaction;
@@ -33,5 +34,6 @@ pub use script::{Eval, Script};
 pub use store::{
     ChannelKind, DATABASES, ElementCursors, KeyStore, Rivals, item_key, long_key_error,
 };
+pub use succession::{Readiness, Succession};
 pub use transaction::Transaction;
 pub use usage::KeyLookups;

@@ -94,7 +94,9 @@ pub use journal::{
     FrameBase, JournalFrame, JournalFrameBuilder, JournalRecord, RelativeFrame, StreamStart,
 };
 pub use ledger_record::{decode_ledger_record, encode_ledger_record};
-pub use listener_report::{ChannelDigest, CountsUpdate, ListenerReport, ListenerStatus};
+pub use listener_report::{
+    ChannelDigest, CountsUpdate, ListenerAddresses, ListenerReport, ListenerStatus, SentinelStatus,
+};
 pub use page::{EncodedPage, PageDecoder, PathRange, encode_page, encode_root_row};
 pub use position::{RegionPosition, decode_position, encode_position};
 pub use preamble::{Preamble, TunnelKind};

@@ -28,7 +28,9 @@ pub struct SpaceSettings {
     pub backup: Backup,
     /// The address of its Redis listener.
     pub redis: Option<SocketAddr>,
-    /// The address of that listener for Sentinel clients.
+    /// The address of its Sentinel listener.
+    pub sentinel: Option<SocketAddr>,
+    /// The address that Sentinel names for its Redis listener.
     pub advertise: Option<PeerAddress>,
     origins: Origins,
 }
@@ -37,7 +39,7 @@ pub struct SpaceSettings {
 pub(crate) fn space_facts() -> impl Iterator<Item = &'static Fact> + Clone {
     facts().filter(|fact| match fact.key.split_once('.') {
         Some(("storage", name)) => !matches!(name, "node" | "node_host"),
-        Some(("backup", _) | ("listen", "redis") | ("redis", "advertise")) => true,
+        Some(("backup", _) | ("listen", "redis" | "sentinel") | ("redis", "advertise")) => true,
         _ => false,
     })
 }
@@ -58,7 +60,14 @@ impl Settings {
         }
         let directory = self.backup.directory.of_space(name);
         let backup = Backup { directory, s3_url: None, ..self.backup.clone() };
-        SpaceSettings { storage, backup, redis: None, advertise: None, origins: Origins::default() }
+        SpaceSettings {
+            storage,
+            backup,
+            redis: None,
+            sentinel: None,
+            advertise: None,
+            origins: Origins::default(),
+        }
     }
 
     /// Returns these settings with the section of the space `name` applied.
@@ -70,9 +79,10 @@ impl Settings {
     }
 
     fn with_section(&self, section: SpaceSettings) -> Self {
-        let SpaceSettings { storage, backup, redis, advertise, origins } = section;
+        let SpaceSettings { storage, backup, redis, sentinel, advertise, origins } = section;
         let mut settings = Self { storage, backup, ..self.clone() };
         settings.listen.redis = redis;
+        settings.listen.sentinel = sentinel;
         settings.redis.advertise = advertise;
         settings.spaces.clear();
         for (key, _) in settings.differences(self) {
@@ -114,12 +124,13 @@ impl Settings {
         let mut section = self.inherited(name, given.url.as_ref());
         section.storage.overlay(layers)?;
         section.backup.overlay(layers)?;
-        let mut listen = Listen { redis: None, ..Listen::default() };
+        let mut listen = Listen::default();
         listen.overlay(layers)?;
         let mut redis = RedisSettings::default();
         redis.overlay(layers)?;
         Ok(SpaceSettings {
             redis: listen.redis,
+            sentinel: listen.sentinel,
             advertise: redis.advertise,
             origins: Origins::from_layers(layers),
             ..section
@@ -144,11 +155,14 @@ impl Settings {
             });
         }
         own.check()?;
-        let Some(address) = own.listen.redis else { return Ok(()) };
-        let earlier = self.spaces.range(..name).map(|(name, section)| (*name, section.redis));
-        for (space, other) in earlier.chain([(SpaceName::default(), self.listen.redis)]) {
-            if other.is_some_and(|other| collide(other, address)) {
-                return Err(SettingsError::RedisPortTaken { space, port: address.port() });
+        let earlier = self.spaces.range(..name);
+        let earlier = earlier.map(|(name, section)| (*name, [section.redis, section.sentinel]));
+        let default = (SpaceName::default(), [self.listen.redis, self.listen.sentinel]);
+        for (space, taken) in earlier.chain([default]) {
+            for (key, address) in own.listen.for_redis_clients() {
+                if taken.iter().flatten().any(|other| collide(*other, address)) {
+                    return Err(SettingsError::RedisPortTaken { key, space, port: address.port() });
+                }
             }
         }
         Ok(())

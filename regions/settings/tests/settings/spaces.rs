@@ -93,6 +93,11 @@ fn a_wrong_section_is_refused_with_its_cause() {
         ("eu.storage.url = ''", "share no files"),
         ("eu.listen.redis = '0.0.0.0:6379'", "as the space default does"),
         ("a.listen.redis = '[::1]:1'\nb.listen.redis = '[::1]:1'", "as the space a does"),
+        (
+            "a.listen = { redis = '[::1]:1', sentinel = '[::]:6379' }",
+            "listen.sentinel uses port 6379",
+        ),
+        ("eu.listen.sentinel = '[::1]:1'", "listen.sentinel needs it"),
         ("eu.listen.redis = '0.0.0.0:1'\n[security]\nrequired = true", "is unprotected"),
     ] {
         let error = load(&format!("{REGION}[spaces]\n{section}"), &[]).unwrap_err().to_string();

@@ -44,6 +44,9 @@ pub struct NodeRecord {
     /// Its Redis listener, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub redis: Option<String>,
+    /// Its Sentinel listener, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sentinel: Option<String>,
     /// The fingerprint of its HTTPS certificate.
     pub certificate: Option<String>,
     /// True if it answers reads itself.

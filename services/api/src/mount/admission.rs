@@ -29,6 +29,7 @@ pub struct Admission {
     pub(crate) access: Arc<Access>,
     pub(crate) requests: Arc<RequestMetrics>,
     pub(crate) is_stopping: watch::Receiver<bool>,
+    pub(crate) listener: Listener,
     pub(crate) remote: Option<SocketAddr>,
     pub(crate) is_tls: bool,
     pub(crate) login: RefCell<Option<Login>>,
@@ -43,6 +44,11 @@ pub(crate) struct Login {
 }
 
 impl Admission {
+    /// Returns the listener at which the connection has arrived.
+    pub fn listener(&self) -> Listener {
+        self.listener
+    }
+
     /// Returns the address of the client, or of the node that relays its connection.
     pub fn remote(&self) -> Option<SocketAddr> {
         self.remote
@@ -80,7 +86,7 @@ impl Admission {
     /// Counts and logs a command that the service has refused, because the credential is missing or does not grant it.
     pub fn record_denial(&self, cause: &str) {
         let principal = self.principal();
-        let route = Some(Listener::Redis.name());
+        let route = Some(self.listener.name());
         let kind =
             if principal.is_some() { AccessRefusal::Forbidden } else { AccessRefusal::Missing };
         self.requests.record_refusal(self.remote, principal.as_deref(), route, kind, &cause);
@@ -99,8 +105,7 @@ impl Admission {
     pub async fn ended(&self) -> Refusal {
         let mut is_stopping = self.is_stopping.clone();
         while timeout(CHECK_INTERVAL, is_stopping.wait_for(|it| *it)).await.is_err() {
-            if !self.is_tls && self.region.access().tls().mode(Listener::Redis) == TlsMode::Required
-            {
+            if !self.is_tls && self.region.access().tls().mode(self.listener) == TlsMode::Required {
                 let detail = "This port now requires TLS".to_owned();
                 return Refusal { detail, ..Problem::TlsRequired.into() };
             }
@@ -128,7 +133,7 @@ impl Admission {
 
     fn refuse_as(&self, principal: Option<&Principal>, problem: Problem) -> Refusal {
         if let Some(kind) = problem.refusal() {
-            let route = Some(Listener::Redis.name());
+            let route = Some(self.listener.name());
             self.requests.record_refusal(self.remote, principal, route, kind, &problem);
         }
         self.record_shortage(problem.entry().code, 1);

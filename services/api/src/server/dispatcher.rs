@@ -8,7 +8,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use actix_web::HttpResponse;
 use actix_web::dev::Payload;
 use arc_swap::{ArcSwapOption, Guard};
-use tokio::net::TcpStream;
 use tombolo_region::{Nodes, SubmitError};
 use tombolo_replication::space::SpaceName;
 use tombolo_settings::{Settings, SpaceIdentity};
@@ -16,7 +15,7 @@ use tombolo_tls::Tls;
 
 use super::api::{Api, RequestHead};
 use super::node::{NodeRelay, RELAY, read_mark};
-use super::redis;
+use super::redis::{self, RedisStream};
 use crate::problem::Problem;
 use crate::request::sessions::SessionCodec;
 
@@ -101,7 +100,7 @@ impl Dispatcher {
     }
 
     /// Serves a Redis client with the lease, and relays its bytes without.
-    pub(super) async fn serve_redis(&self, tls: &Tls, stream: TcpStream) -> io::Result<()> {
+    pub(super) async fn serve_redis(&self, tls: &Tls, stream: RedisStream) -> io::Result<()> {
         let has_lease = self.startup().has_lease;
         if let Some(holder) = self.holder() {
             return redis::answer(tls, stream, Ok(&holder)).await;

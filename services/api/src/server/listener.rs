@@ -23,7 +23,7 @@ use tokio::task::spawn_local;
 use tokio_util::either::Either;
 use tombolo_region::memory::SMALL_BYTES;
 use tombolo_replication::space::SpaceName;
-use tombolo_settings::{Http, TlsMode};
+use tombolo_settings::{Http, Listener, TlsMode};
 use tombolo_tls::{Accepted, HandshakeError, TlsStream};
 
 use super::api::RequestHead;
@@ -32,6 +32,7 @@ use super::connection_memory::ConnectionMemory;
 use super::dispatchers::Dispatchers;
 use super::paced::Paced;
 use super::pipelining::Progress;
+use super::redis::RedisStream;
 use super::tunnel::{Tunnels, inbound};
 use super::{half_close, http2, redis};
 use crate::http::connections::{ClientConnection, Connections, Via};
@@ -53,7 +54,7 @@ type Http1Connection = (Http1Stream, Option<SocketAddr>);
 /// Returns the server of one listener. Its workers also serve `redis`, within the same connection limit.
 pub(super) fn server(
     listener: TcpListener,
-    redis: Vec<(SpaceName, TcpListener)>,
+    redis: Vec<(SpaceName, Listener, TcpListener)>,
     dispatchers: &Arc<Dispatchers>,
     kind: ListenerKind,
     http: &Http,
@@ -73,8 +74,8 @@ pub(super) fn server(
     let connections = Arc::clone(connections);
     let keep_alive = http.keep_alive;
     let stall_timeout = http.stall_timeout;
-    for (space, listener) in redis {
-        builder = add_redis(builder, space, listener, &dispatchers, &connections, stall_timeout)?;
+    for bound in redis {
+        builder = add_redis(builder, bound, &dispatchers, &connections, stall_timeout)?;
     }
     let service = move || {
         tombolo_storage::name_thread(match kind {
@@ -163,13 +164,12 @@ pub(super) fn server(
 
 fn add_redis(
     builder: ServerBuilder,
-    space: SpaceName,
-    listener: TcpListener,
+    (space, listener, socket): (SpaceName, Listener, TcpListener),
     dispatchers: &Arc<Dispatchers>,
     connections: &Arc<Connections>,
     stall_timeout: Duration,
 ) -> io::Result<ServerBuilder> {
-    listen(&listener, BACKLOG_MAX)?;
+    listen(&socket, BACKLOG_MAX)?;
     let dispatchers = dispatchers.clone();
     let connections = Arc::clone(connections);
     let serve = move |stream: TcpStream| {
@@ -178,10 +178,10 @@ fn add_redis(
         let open = connections.open();
         async move {
             let _open = open;
-            Box::pin(redis::serve(&dispatchers, space, stream)).await
+            Box::pin(redis::serve(&dispatchers, space, RedisStream { listener, tcp: stream })).await
         }
     };
-    builder.listen("redis", listener, move || fn_service(serve.clone()))
+    builder.listen(listener.name(), socket, move || fn_service(serve.clone()))
 }
 
 /// Limits the send buffer of rustls. With a slow reader, the default buffer would use all of a connection's memory.

@@ -15,16 +15,16 @@ use std::sync::Arc;
 use actix_web::HttpResponse;
 use actix_web::dev::Payload;
 use actix_web::http::header::{HeaderName, HeaderValue};
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_util::either::Either;
 use tombolo_region::{Nodes, SubmitError};
+use tombolo_settings::Listener;
 use tombolo_storage::NodeRecord;
 use tombolo_tls::Tls;
 
 use super::api::{Api, RequestHead};
 use super::listener::{HEAD_TIMEOUT, set_options};
-use super::redis;
+use super::redis::{self, RedisStream};
 use super::relay::{self, Cancelled, Mark, NextHop, Unanswered, content_length};
 use super::shutdown::Shutdown;
 use crate::http::connections::{ClientConnection, Connections, Relayed};
@@ -80,22 +80,25 @@ impl NodeRelay {
     }
 
     /// Relays the bytes of a Redis client.
-    pub(super) async fn serve_redis(&self, tls: &Tls, stream: TcpStream) -> io::Result<()> {
+    pub(super) async fn serve_redis(&self, tls: &Tls, stream: RedisStream) -> io::Result<()> {
         tokio::select! {
             ended = self.relay_redis(tls, stream) => ended,
             () = self.shutdown.begun() => Ok(()),
         }
     }
 
-    async fn relay_redis(&self, tls: &Tls, stream: TcpStream) -> io::Result<()> {
+    async fn relay_redis(&self, tls: &Tls, stream: RedisStream) -> io::Result<()> {
         let nodes = &self.nodes;
         let open = self.dialled[ListenerKind::Api as usize].try_open();
         let holder = match open {
+            Some(_) if stream.listener == Listener::Sentinel => {
+                nodes.connect_to_holder(|node| node.sentinel.as_deref()).await
+            }
             Some(_) => nodes.connect_to_holder(|node| node.redis.as_deref()).await,
             None => Err(io::Error::other("too many connections")),
         };
         match holder {
-            Ok(holder) => nodes.relay(stream, holder).await,
+            Ok(holder) => nodes.relay(stream.tcp, holder).await,
             Err(cause) => {
                 nodes.metrics.failed.inc();
                 let cause = nodes.outage().map_or(cause.to_string(), |outage| outage.to_string());

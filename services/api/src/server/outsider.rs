@@ -17,7 +17,6 @@ use actix_web::dev::Payload;
 use actix_web::http::header;
 use actix_web::web::Bytes;
 use futures_util::{FutureExt as _, StreamExt as _};
-use tokio::net::TcpStream;
 use tokio::task::yield_now;
 use tombolo_causality::{CollectFew as _, RegionId};
 use tombolo_protocol::TunnelClient;
@@ -33,7 +32,7 @@ use self::members::Members;
 use super::api::RequestHead;
 use super::cors::Cors;
 use super::origin::{self, Listed};
-use super::redis;
+use super::redis::{self, RedisStream};
 use super::relay::{content_length, is_websocket};
 use super::tunnel::Tunnels;
 use crate::http::reply::{ResponseHeaders, SERVED_BY, set_served_by};
@@ -97,7 +96,7 @@ impl Outsider {
     }
 
     /// Names the members to a Redis client, and closes its connection.
-    pub(super) async fn serve_redis(&self, space: &Space, stream: TcpStream) -> io::Result<()> {
+    pub(super) async fn serve_redis(&self, space: &Space, stream: RedisStream) -> io::Result<()> {
         self.metrics.refused.inc();
         let members: Vec<_> = space.serving().map(|region| region.to_string()).collect();
         let error = format!(

@@ -1,4 +1,4 @@
-//! A Redis listener gives each connection to its space's socket service, or relays it to the holder.
+//! A Redis or Sentinel listener gives each connection to its space's socket service, or relays it to the holder.
 //!
 //! It reads no command. A connection that nothing can serve gets one error and is closed.
 
@@ -25,19 +25,27 @@ const KEEPALIVE: Duration = Duration::from_mins(1);
 /// The time for draining a refused connection, so that the client sees no reset.
 const LINGER: Duration = Duration::from_secs(1);
 
+/// A connection before its TLS handshake.
+#[derive(Debug)]
+pub(super) struct RedisStream {
+    /// The Redis listener or the Sentinel listener.
+    pub(super) listener: Listener,
+    pub(super) tcp: TcpStream,
+}
+
 /// Serves one connection until it ends.
 pub(super) async fn serve(
     dispatchers: &Dispatchers,
     space: SpaceName,
-    stream: TcpStream,
+    stream: RedisStream,
 ) -> io::Result<()> {
-    set_socket_keepalive(&stream, true)?;
-    set_tcp_keepidle(&stream, KEEPALIVE)?;
+    set_socket_keepalive(&stream.tcp, true)?;
+    set_tcp_keepidle(&stream.tcp, KEEPALIVE)?;
     dispatchers.serve_redis(space, stream).await
 }
 
 /// Tells the client why no region serves it.
-pub(super) async fn refuse(tls: &Tls, stream: TcpStream, problem: &Problem) -> io::Result<()> {
+pub(super) async fn refuse(tls: &Tls, stream: RedisStream, problem: &Problem) -> io::Result<()> {
     let error = match problem {
         Problem::Submit(SubmitError::Starting) => "LOADING The region is starting".to_owned(),
         Problem::Submit(SubmitError::Empty) => format!("LOADING {problem}"),
@@ -50,29 +58,29 @@ pub(super) async fn refuse(tls: &Tls, stream: TcpStream, problem: &Problem) -> i
 /// Performs any TLS handshake. Then `api` serves the client, or the client gets the error.
 pub(super) async fn answer(
     tls: &Tls,
-    stream: TcpStream,
+    RedisStream { listener, tcp: stream }: RedisStream,
     api: Result<&Api, &str>,
 ) -> io::Result<()> {
     let from = stream.peer_addr().ok();
-    let mode = tls.mode(Listener::Redis);
+    let mode = tls.mode(listener);
     // A pool opens plain connections long before it uses them. A TLS client speaks at once.
     let accepted = if mode == TlsMode::Optional
         && timeout(HEAD_TIMEOUT, stream.peek(&mut [0])).await.is_err()
     {
         Accepted::Plain(stream)
     } else {
-        tls.accept_https(Listener::Redis, stream, HEAD_TIMEOUT).await.map_err(io::Error::other)?
+        tls.accept_https(listener, stream, HEAD_TIMEOUT).await.map_err(io::Error::other)?
     };
     let (mut socket, api) = match accepted {
         Accepted::Tls(stream) => (Socket::Right(stream), api),
-        Accepted::Plain(stream) if tls.mode(Listener::Redis) == TlsMode::Required => {
-            tls.record(Listener::Redis, from, &HandshakeError::PlainText);
+        Accepted::Plain(stream) if tls.mode(listener) == TlsMode::Required => {
+            tls.record(listener, from, &HandshakeError::PlainText);
             (Socket::Left(stream), Err("ERR This port requires TLS; use rediss:// or --tls"))
         }
         Accepted::Plain(stream) => (Socket::Left(stream), api),
     };
     match api {
-        Ok(api) => api.serve_socket(socket, from).await,
+        Ok(api) => api.serve_socket(listener, socket, from).await,
         Err(error) => {
             let error = error.replace(['\r', '\n'], " ");
             socket.write_all(format!("-{error}\r\n").as_bytes()).await?;

@@ -11,8 +11,7 @@ use tombolo_api::{Listeners, Servers};
 use tombolo_functions::QuickJs;
 use tombolo_region::{Process, Region};
 use tombolo_replication::access::{Secret, TokenId};
-use tombolo_settings::FirstToken;
-use tombolo_settings::Settings;
+use tombolo_settings::{FirstToken, Listener, Settings};
 
 #[derive(Debug)]
 struct Calls;
@@ -65,7 +64,7 @@ async fn a_socket_has_the_rights_and_limits_of_its_token_until_the_server_stops(
     let address = redis.local_addr().unwrap();
     let token = secret.reveal();
     let tls = tombolo_tls::Tls::load(&settings).unwrap();
-    let redis = vec![(settings.space_name(), redis)];
+    let redis = vec![(settings.space_name(), Listener::Redis, redis)];
     let process = Process::new(&settings, tls);
     let servers = Servers::open(&process, &settings, Listeners { api, admin, redis }).unwrap();
     let dispatcher = servers.dispatcher(&settings, None);

@@ -13,7 +13,7 @@ use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Parser, Protocol, Reply};
 
 use super::commands::{self, CommandAction, ConnectionCommand};
-use super::{Closed, RedisConnection};
+use super::{Closed, RedisConnection, discovery};
 use crate::clients::Blockage;
 use crate::error::{excerpt, refused};
 use crate::lock;
@@ -90,6 +90,11 @@ impl RedisConnection<'_> {
     fn admit(&mut self, name: &str, request: AdmittedRequest) -> Result<AdmittedRequest, Reply> {
         if self.needs_token() && !matches!(name, "auth" | "hello" | "quit" | "reset") {
             return Err(Reply::error("NOAUTH Authentication required."));
+        }
+        if self.entry.socket.is_to_sentinel() && !discovery::SENTINEL_COMMANDS.contains(&name) {
+            return Err(Reply::error(format!(
+                "ERR unknown command '{name}' on the Sentinel listener; send it to the master"
+            )));
         }
         if self.only_listens()
             && !name.ends_with("subscribe")
@@ -171,7 +176,10 @@ impl RedisConnection<'_> {
         };
         let arguments = &request[1..];
         let answer = match action {
-            CommandAction::Plain(_) if request[0].eq_ignore_ascii_case(b"info") => {
+            CommandAction::Plain(_)
+                if request[0].eq_ignore_ascii_case(b"info")
+                    && !self.entry.socket.is_to_sentinel() =>
+            {
                 self.info_after_count(arguments).await
             }
             CommandAction::Plain(handler) => handler(self, arguments),

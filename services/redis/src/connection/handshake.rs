@@ -84,15 +84,18 @@ impl RedisConnection<'_> {
         self.send_all_messages();
         self.client.protocol = protocol;
         self.share_facts();
-        let facts = [
+        let mut facts = vec![
             ("server", Reply::bulk("redis")),
             ("version", Reply::bulk(VERSION)),
             ("proto", Reply::Integer(protocol_number(protocol))),
             ("id", Reply::count(self.entry.id)),
-            ("mode", Reply::bulk("standalone")),
-            ("role", Reply::bulk(if self.server.region.is_ready() { "master" } else { "replica" })),
-            ("modules", Reply::Array(Vec::new())),
+            ("mode", Reply::bulk(self.mode())),
         ];
+        if !self.entry.socket.is_to_sentinel() {
+            let role = if self.server.region.is_ready() { "master" } else { "replica" };
+            facts.push(("role", Reply::bulk(role)));
+        }
+        facts.push(("modules", Reply::Array(Vec::new())));
         Ok(Reply::Map(
             facts.into_iter().flat_map(|(name, value)| [Reply::bulk(name), value]).collect(),
         ))

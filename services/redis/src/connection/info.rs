@@ -35,6 +35,15 @@ const SECTIONS: &[InfoSection] = &[
     ("Keyspace", super::usage::keyspace),
 ];
 
+/// The sections on the Sentinel listener.
+const SENTINEL_SECTIONS: &[InfoSection] = &[
+    ("Server", server),
+    ("Clients", clients),
+    ("Stats", stats),
+    ("CPU", cpu),
+    ("Sentinel", super::discovery::info),
+];
+
 /// The lines of one section.
 #[derive(Default)]
 pub(super) struct InfoFields(Vec<String>);
@@ -53,7 +62,9 @@ impl RedisConnection<'_> {
         let wants_all = is_asked("all") || is_asked("everything");
         let wants_default = asked.is_empty() || is_asked("default");
         let mut texts = Vec::new();
-        for (name, fill) in SECTIONS {
+        let sections =
+            if self.entry.socket.is_to_sentinel() { SENTINEL_SECTIONS } else { SECTIONS };
+        for (name, fill) in sections {
             if wants_all || is_asked(name) || wants_default && *name != COMMANDSTATS {
                 let mut fields = InfoFields::default();
                 fill(self, &mut fields);
@@ -68,7 +79,7 @@ fn server(connection: &RedisConnection<'_>, fields: &mut InfoFields) {
     let region = &connection.server.region;
     let uptime_s = region.now_ms().saturating_sub(region.started_at_ms()) / 1_000;
     fields.add("redis_version", VERSION);
-    fields.add("redis_mode", "standalone");
+    fields.add("redis_mode", connection.mode());
     fields.add("tombolo_version", env!("CARGO_PKG_VERSION"));
     fields.add("tombolo_region", region.name());
     fields.add("tombolo_space", region.settings().space_name());

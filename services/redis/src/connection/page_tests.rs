@@ -58,7 +58,7 @@ const OTHERS: [(&str, &str, &str); 16] = [
     (
         "Server",
         "sentinel role",
-        "Each ready region [names itself as the master](redis-server.md#sentinel).",
+        "Every region [is a sentinel, and a master while it is ready](redis-server.md#sentinel).",
     ),
     ("Server", "command", "It has `COUNT`, `INFO` and `LIST`."),
 ];

@@ -15,6 +15,7 @@ use tombolo_resp::{Bytes, Reply};
 use super::commands::{CommandResult, subcommand, unknown_subcommand};
 use super::{Closed, RedisConnection};
 use crate::channels::{SubscribeBy, SubscriberOutbox, SubscriptionSets, notifications};
+use crate::clients::ClientEntry;
 use crate::events::Audience;
 use crate::{ServerState, sentinel};
 
@@ -27,17 +28,19 @@ const LISTING_COMPARISONS: usize = 32 << 20;
 /// The channels and the patterns of one connection, until it is dropped.
 pub(super) struct Subscriptions {
     server: Arc<ServerState>,
+    client: Arc<ClientEntry>,
     subscribed: SubscriptionSets<BTreeSet<Bytes>>,
     pub(super) outbox: Arc<SubscriberOutbox>,
     pub(super) bytes: usize,
 }
 
 impl Subscriptions {
-    pub(super) fn new(server: &Arc<ServerState>, outbox: &Arc<SubscriberOutbox>) -> Self {
+    pub(super) fn new(server: &Arc<ServerState>, client: &Arc<ClientEntry>) -> Self {
         Self {
             server: Arc::clone(server),
+            client: Arc::clone(client),
             subscribed: SubscriptionSets::default(),
-            outbox: Arc::clone(outbox),
+            outbox: Arc::clone(&client.outbox),
             bytes: 0,
         }
     }
@@ -66,11 +69,14 @@ impl Subscriptions {
 
     fn add(&mut self, by: SubscribeBy, name: &Bytes) -> Result<(), Reply> {
         if !self.subscribed.get(by).contains(name) {
-            self.server.channels.subscribe(by, name, &self.outbox)?;
+            self.server.channels_of(&self.client).subscribe(by, name, &self.outbox)?;
             self.subscribed.get_mut(by).insert(name.clone());
-            self.server.peers.add_subscribers(by, name, 1);
             self.bytes += SUBSCRIPTION_BYTES + name.len();
             self.server.metrics.subscriptions.inc();
+            if self.client.socket.is_to_sentinel() {
+                return Ok(());
+            }
+            self.server.peers.add_subscribers(by, name, 1);
             if by.may_get_events(name) {
                 self.server.events.add_listener(Audience::Subscription);
             }
@@ -80,10 +86,13 @@ impl Subscriptions {
 
     fn remove(&mut self, by: SubscribeBy, name: &[u8]) {
         if self.subscribed.get_mut(by).remove(name) {
-            self.server.channels.unsubscribe(by, name, &self.outbox);
-            self.server.peers.add_subscribers(by, name, -1);
+            self.server.channels_of(&self.client).unsubscribe(by, name, &self.outbox);
             self.bytes -= SUBSCRIPTION_BYTES + name.len();
             self.server.metrics.subscriptions.dec();
+            if self.client.socket.is_to_sentinel() {
+                return;
+            }
+            self.server.peers.add_subscribers(by, name, -1);
             if by.may_get_events(name) {
                 self.server.events.remove_listener(Audience::Subscription);
             }
@@ -233,6 +242,10 @@ impl RedisConnection<'_> {
     }
 
     fn check_subscription(&self, by: SubscribeBy, name: &[u8]) -> Result<(), Reply> {
+        // Only Sentinel's own events are published there.
+        if self.entry.socket.is_to_sentinel() {
+            return check_lengths(name, &[]);
+        }
         if !notifications::is_reserved(name) {
             return self.check_channel(by, name);
         }

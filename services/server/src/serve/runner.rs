@@ -166,9 +166,11 @@ impl<'a> Runner<'a> {
         let api = url(tls.api, listen.api);
         let admin = url(tls.admin, listen.admin);
         let redis = listen.redis.map(|address| format!(" redis={address}")).unwrap_or_default();
+        let sentinel =
+            listen.sentinel.map(|address| format!(" sentinel={address}")).unwrap_or_default();
         let pid = std::process::id();
         announce(&format!(
-            "{} {READY} api={api} admin={admin} replication={replication}{redis} pid={pid}",
+            "{} {READY} api={api} admin={admin} replication={replication}{redis}{sentinel} pid={pid}",
             region.name
         ));
     }

@@ -9,7 +9,7 @@ use tombolo_api::{Listeners, Servers};
 use tombolo_postgres::Pools;
 use tombolo_region::Process;
 use tombolo_replication::space::{CopyReport, CopyStatus, SpaceId, SpaceName};
-use tombolo_settings::Settings;
+use tombolo_settings::{Listener, Settings};
 
 use super::stop::Stop;
 use crate::systemd;
@@ -31,12 +31,23 @@ impl Shared {
         let api = bind("listen.api", &mut settings.listen.api)?;
         let admin = bind("listen.admin", &mut settings.listen.admin)?;
         let mut redis = Vec::new();
-        if let Some(address) = &mut settings.listen.redis {
-            redis.push((SpaceName::default(), bind("listen.redis", address)?));
-        }
-        for (name, section) in &mut settings.spaces {
-            if let Some(address) = &mut section.redis {
-                redis.push((*name, bind(&format!("spaces.{name}.listen.redis"), address)?));
+        let default = [&mut settings.listen.redis, &mut settings.listen.sentinel];
+        let spaces = settings.spaces.iter_mut();
+        let spaces =
+            spaces.map(|(name, section)| (*name, [&mut section.redis, &mut section.sentinel]));
+        for (space, addresses) in [(SpaceName::default(), default)].into_iter().chain(spaces) {
+            let section = if space == SpaceName::default() {
+                String::new()
+            } else {
+                format!("spaces.{space}.")
+            };
+            for (listener, address) in
+                [Listener::Redis, Listener::Sentinel].into_iter().zip(addresses)
+            {
+                if let Some(address) = address {
+                    let key = format!("{section}listen.{}", listener.name());
+                    redis.push((space, listener, bind(&key, address)?));
+                }
             }
         }
         Ok(Self {

@@ -42,6 +42,9 @@ pub(crate) struct Init {
     /// Listen for Redis clients on the port after the replication port. They need TLS and a token too.
     #[arg(long)]
     pub(crate) redis: bool,
+    /// Also listen for Redis clients that demand a real sentinel, two ports after the port for Redis.
+    #[arg(long, requires = "redis")]
+    pub(crate) sentinel: bool,
     /// Take a backup every day into this directory of each machine, such as /var/lib/tombolo/backups.
     #[arg(long, value_name = "DIR")]
     pub(crate) backup_dir: Option<BackupDirectory>,

@@ -76,9 +76,7 @@ fn check(plan: &ClusterPlan<'_>) -> Result<Vec<Settings>, CliError> {
     let mut checked = Vec::new();
     for own in &plan.placed {
         let settings = check_settings(&plan.settings(own, own.name.as_str()))?;
-        if settings.listen.redis.is_some() {
-            own.check_redis_port(&plan.placed)?;
-        }
+        own.check_redis_ports(&settings, &plan.placed)?;
         let shares_host = plan.placed.iter().any(|it| it != own && it.shares_host_with(own));
         if shares_host && plan.arguments.data_dir.is_some() {
             return Err(shared_data_dir(own));
@@ -194,6 +192,7 @@ fn report<'a>(
     let mut grid = Grid::new(["REGION", "FOLDER", "API", "CONSOLE"]);
     let mut listed = Vec::new();
     let mut redis_urls = Vec::new();
+    let mut sentinels = Vec::new();
     for (region, settings) in regions {
         let name = region.name.to_string();
         let has_data = !settings.is_witness();
@@ -202,11 +201,14 @@ fn report<'a>(
         let console = has_data.then(|| url(region, Listener::Admin) + "/console");
         let redis =
             settings.listen.redis.map(|_| format!("rediss://{}", region.address(Listener::Redis)));
+        let sentinel = settings.listen.sentinel.map(|_| region.address(Listener::Sentinel));
         listed.push(json!({
             "region": name, "folder": folder.to_string_lossy(), "api": api, "console": console,
             "replication": region.address(Listener::Replication), "redis": redis,
+            "sentinel": sentinel,
         }));
         redis_urls.extend(redis);
+        sentinels.extend(sentinel);
         let [api, console] = [api, console].map(|it| it.unwrap_or("-".to_owned()));
         grid.row([name, quoted(&folder), api, console]);
     }
@@ -223,6 +225,9 @@ fn report<'a>(
     if !redis_urls.is_empty() {
         let urls = redis_urls.join(" or ");
         cx.printer.line(&format!("Redis clients call {urls}, with a token as the password."))?;
+    }
+    if !sentinels.is_empty() {
+        cx.printer.line(&format!("Their sentinels are {}.", sentinels.join(", ")))?;
     }
     cx.printer.line(&steps.join("\n"))
 }

@@ -48,6 +48,7 @@ pub(super) struct DemoRegion {
     pub(super) admin: SocketAddr,
     pub(super) replication: SocketAddr,
     pub(super) redis: SocketAddr,
+    sentinel: SocketAddr,
 }
 
 impl DemoRegion {
@@ -91,6 +92,8 @@ impl DemoPlan {
                 admin,
                 replication,
                 redis: port(4)?,
+                // Port 5 is the Redis listener of a space.
+                sentinel: port(6)?,
             })
         });
         let processes: Vec<_> = processes.collect::<anyhow::Result<_>>()?;
@@ -187,6 +190,7 @@ impl DemoPlan {
         settings.listen.admin = region.admin;
         settings.listen.replication = region.replication;
         settings.listen.redis = Some(region.redis);
+        settings.listen.sentinel = Some(region.sentinel);
         settings.backup.directory = self.backups().display().to_string().parse()?;
         settings.security.required = true;
         settings.log.level = LogLevel::Warn;

@@ -75,16 +75,17 @@ fn secrets_are_private_and_stay_out_of_the_regions_folders() {
 #[test]
 fn redis_and_backups_are_turned_on_in_the_regions_with_data() {
     let folder = tempfile::tempdir().unwrap();
-    let line = "init a=one --witness w=two --redis --backup-dir /b --backup-s3-url s3://b/p \
+    let line = "init a=one --witness w=two --redis --sentinel --backup-dir /b --backup-s3-url s3://b/p \
                 --backup-s3-endpoint https://s3.example --dir";
     let arguments: Vec<_> = line.split(' ').chain(folder.path().to_str()).collect();
     let run = CliRun::standalone(&arguments).expect(0);
-    for hint in ["rediss://one:7404,", "mkdir -p -m 700 /b", "AWS_ACCESS_KEY_ID"] {
+    for hint in ["rediss://one:7404,", "one:7406", "mkdir -p -m 700 /b", "AWS_ACCESS_KEY_ID"] {
         assert!(run.out.contains(hint), "{run:?}");
     }
     let load = |name| Settings::load(&folder.path().join(name).join("tombolo.toml"), []).unwrap();
     let region = load("a");
     assert_eq!(region.listen.redis.unwrap().to_string(), "0.0.0.0:7404");
+    assert_eq!(region.listen.sentinel.unwrap().to_string(), "0.0.0.0:7406");
     assert!(region.unprotected().is_empty());
     let daily = Backup {
         directory: "/b".parse().unwrap(),
@@ -109,6 +110,7 @@ fn a_refusal_names_its_cause_and_writes_nothing() {
         ("admin=one", 2, "no region can be named admin"),
         ("a=one b=one --data-dir=/d", 2, "cannot share one --data-dir"),
         ("a=one b=one:7406 --redis", 2, "a and b would use the same port"),
+        ("a=one b=one:7408 --redis --sentinel", 2, "a and b would use the same port"),
         ("a=one:65535 --redis", 2, "listen.redis"),
         ("a=one --backup-dir=backups", 2, "not an absolute path"),
         ("a=one --backup-dir=", 2, "backup.directory is not set"),

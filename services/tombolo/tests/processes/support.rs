@@ -41,7 +41,7 @@ pub(crate) use self::json::{column, home_at, led_by};
 pub(crate) use self::load::{WriteLoad, WriteTally};
 pub(crate) use self::noise::noise;
 pub(crate) use self::region::LocalRegion;
-pub(crate) use self::resp::{RespClient, listen_for_redis};
+pub(crate) use self::resp::{RespClient, listen_as_sentinel, listen_for_redis};
 pub(crate) use self::seed::TestSeed;
 pub(crate) use self::small_disk::SmallDisk;
 pub(crate) use self::sockets::{connect, mock_region, mock_response, read_frame};

@@ -428,7 +428,7 @@ fn every_golden_file_is_checked() {
     ]);
     let names = names.chain(requests::requests().into_iter().map(|(name, _)| name));
     let names = names.chain(requests::responses().into_iter().map(|(name, _)| name));
-    let names = names.chain([listeners::NAME, changing_quorums::NAME]).chain(tunnels::NAMES);
+    let names = names.chain(listeners::NAMES).chain([changing_quorums::NAME]).chain(tunnels::NAMES);
     let names = names.chain(protocol_6::NAMES).chain(claims::NAMES);
     let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES).chain(texts::NAMES);
     let names = names.chain(expiry::NAMES).chain([sub_batches::NAME]);

@@ -154,6 +154,7 @@ impl Candidacy {
             nodes.push(NodeRecord {
                 id: lease.id,
                 redis: lease.redis.clone(),
+                sentinel: lease.sentinel.clone(),
                 serves_reads: lease.serves_reads,
                 spaces: None,
                 ..NodeRecord::clone(node)

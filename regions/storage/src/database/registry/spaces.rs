@@ -34,6 +34,9 @@ pub struct SpaceLease {
     pub serves_reads: bool,
     /// Its Redis listener for the space.
     pub redis: Option<String>,
+    /// Its Sentinel listener for the space.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sentinel: Option<String>,
 }
 
 /// The stored form of a [`CopyReport`]. States are words, so that a later release can add some.

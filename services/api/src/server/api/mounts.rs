@@ -9,6 +9,7 @@ use std::time::Instant;
 use actix_web::HttpResponse;
 use actix_web::dev::Payload;
 use actix_web::http::{Method, StatusCode};
+use tombolo_settings::Listener;
 
 use super::{Api, ApiState, RequestHead};
 use crate::http::route::{ListenerKind, Verb};
@@ -31,8 +32,13 @@ impl Api {
         mount.filter(|_| head.connection.listener == ListenerKind::Api).map(AsRef::as_ref)
     }
 
-    /// Passes a connection of the Redis listener to its service. Without one it closes the connection.
-    pub(crate) async fn serve_socket(&self, socket: Socket, remote: Option<SocketAddr>) {
+    /// Passes a connection of the Redis or Sentinel listener to its service. Without one it closes the connection.
+    pub(crate) async fn serve_socket(
+        &self,
+        listener: Listener,
+        socket: Socket,
+        remote: Option<SocketAddr>,
+    ) {
         let ApiState { cx, access, streams, requests, redis: Some(service), .. } = &*self.0 else {
             return;
         };
@@ -41,6 +47,7 @@ impl Api {
             access: Arc::clone(access),
             requests: Arc::clone(requests),
             is_stopping: streams.stop_signal(),
+            listener,
             remote,
             is_tls: matches!(socket, Socket::Right(_)),
             login: RefCell::default(),

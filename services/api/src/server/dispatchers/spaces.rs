@@ -14,7 +14,6 @@ use std::sync::Arc;
 
 use actix_web::HttpResponse;
 use actix_web::dev::Payload;
-use tokio::net::TcpStream;
 use tombolo_region::{KnownSpaces, SubmitError, in_space};
 use tombolo_replication::space::{CopyState, CopyStatus, Space, SpaceId, SpaceName};
 use tombolo_settings::SpaceIdentity;
@@ -28,7 +27,7 @@ use crate::server::api::RequestHead;
 use crate::server::dispatcher::{Dispatcher, failed_copy};
 use crate::server::node::RELAY;
 use crate::server::outsider::is_keyed_write;
-use crate::server::redis;
+use crate::server::redis::{self, RedisStream};
 
 /// The part that answers for a space.
 enum Destination<'a> {
@@ -136,7 +135,7 @@ impl Dispatchers {
     pub(in crate::server) async fn serve_redis(
         &self,
         name: SpaceName,
-        stream: TcpStream,
+        stream: RedisStream,
     ) -> io::Result<()> {
         let known = self.process.spaces.get();
         match self.destination(&known, name, CopyState::serves) {

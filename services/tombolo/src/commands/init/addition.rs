@@ -45,16 +45,12 @@ pub(super) fn run(
         arguments.data_dir.clone().or_else(|| shares_host.then(|| format!("{CONFIG_DIR}/data")));
     let render = |stem: &str| source.settings_for(&own, stem, data_dir.as_deref(), arguments);
     let settings = check_settings(&render(own.name.as_str()))?;
-    if settings.listen.redis.is_some() {
-        own.check_redis_port(&others)?;
-    }
+    own.check_redis_ports(&settings, &others)?;
     for neighbour in others.iter().filter(|other| other.shares_host_with(&own)) {
         // A neighbour whose folder is gone is taken to be like the source.
         let file = members.iter().find(|member| member.settings.region.name == neighbour.name);
         let theirs = &file.unwrap_or(source).settings;
-        if theirs.listen.redis.is_some() {
-            neighbour.check_redis_port(slice::from_ref(&own))?;
-        }
+        neighbour.check_redis_ports(theirs, slice::from_ref(&own))?;
         if arguments.data_dir.is_some() && theirs.region.data_dir == settings.region.data_dir {
             return Err(shared_data_dir(&own));
         }

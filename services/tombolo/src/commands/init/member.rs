@@ -112,9 +112,13 @@ impl MemberFile {
         regions.push(own.clone());
         set("cluster", "regions", member_list(&regions).into());
         set("cluster", "joins", true.into());
-        let has_redis = arguments.redis || self.settings.listen.redis.is_some();
         for listener in Listener::ALL {
-            if has_redis || listener != Listener::Redis {
+            let is_asked = match listener {
+                Listener::Redis => arguments.redis,
+                Listener::Sentinel => arguments.sentinel,
+                Listener::Api | Listener::Admin | Listener::Replication => true,
+            };
+            if is_asked || self.settings.address(listener).is_some() {
                 set("listen", listener.name(), own.listen_address(listener).to_string().into());
             }
         }

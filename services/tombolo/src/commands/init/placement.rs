@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::str::FromStr;
 
 use tombolo_causality::RegionId;
-use tombolo_settings::{HostName, Listen, Listener, MemberSettings};
+use tombolo_settings::{HostName, Listen, Listener, MemberSettings, Settings};
 
 /// The distance between the ports of regions that share a host.
 const PORT_STRIDE: u16 = 10;
@@ -103,10 +103,18 @@ impl Placement {
         Ok(self)
     }
 
-    /// Checks that the port for Redis, which is a region's last, is not the first of one of `others`.
-    pub(super) fn check_redis_port(&self, others: &[Self]) -> Result<(), PlacementError> {
+    /// Checks that the ports of `others` do not begin among those for Redis clients, which are a region's last.
+    pub(super) fn check_redis_ports(
+        &self,
+        settings: &Settings,
+        others: &[Self],
+    ) -> Result<(), PlacementError> {
+        let optional = [Listener::Sentinel, Listener::Redis];
+        let last = optional.into_iter().find(|listener| settings.address(*listener).is_some());
+        let Some(last) = last else { return Ok(()) };
+        let ports = self.port(Listener::Redis)..=self.port(last);
         let mut neighbours = others.iter().filter(|other| other.shares_host_with(self));
-        match neighbours.find(|other| other.port(Listener::Api) == self.port(Listener::Redis)) {
+        match neighbours.find(|other| ports.contains(&other.port(Listener::Api))) {
             Some(other) => Err(PlacementError::SharedPort(self.name, other.name)),
             None => Ok(()),
         }
@@ -150,6 +158,8 @@ impl Placement {
             Listener::Admin => replication.saturating_sub(1),
             Listener::Replication => replication,
             Listener::Redis => replication.saturating_add(1),
+            // The demo and the manual give the port between them to a space.
+            Listener::Sentinel => replication.saturating_add(3),
         }
     }
 }

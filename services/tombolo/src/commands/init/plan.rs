@@ -39,11 +39,17 @@ impl<'a> ClusterPlan<'a> {
         let has_data = regions.contains(own);
         let regions = member_list(regions);
         let witnesses = member_list(witnesses);
-        let [api, admin, replication, redis] = Listener::ALL.map(|it| own.listen_address(it));
+        let [api, admin, replication, redis, sentinel] =
+            Listener::ALL.map(|it| own.listen_address(it));
         let redis = if has_data && self.arguments.redis {
             format!(
                 "# Redis clients need TLS, and a token as their password.\nredis = \"{redis}\"\n"
             )
+        } else {
+            String::new()
+        };
+        let sentinel = if has_data && self.arguments.sentinel {
+            format!("sentinel = \"{sentinel}\"\n")
         } else {
             String::new()
         };
@@ -78,7 +84,7 @@ session_secret = "{session_secret}"
 api = "{api}"
 admin = "{admin}"
 replication = "{replication}"
-{redis}
+{redis}{sentinel}
 [admin]
 # The host names by which operators call this region. IP addresses need no entry.
 hosts_allowed = {hosts}

@@ -11,7 +11,7 @@ use tombolo_tls::{Authority, Validity};
 use super::{NodePair, await_following, await_role};
 use crate::support::{
     CliRun, FeedEvents, HttpClient, HttpCredentials, RawEditor, RespClient, connect, converge,
-    eventually, item, listen_for_redis,
+    eventually, item, listen_as_sentinel,
 };
 
 #[test]
@@ -116,7 +116,7 @@ fn tls_tokens_and_peers_work_through_a_node() {
 
 #[test]
 fn redis_clients_pass_through_a_node_until_it_takes_over() {
-    let mut pair = NodePair::unstarted(&[], &listen_for_redis);
+    let mut pair = NodePair::unstarted(&[], &listen_as_sentinel);
     let [holder, node, _] = pair.cluster.processes();
     holder.start();
     node.start();
@@ -124,6 +124,9 @@ fn redis_clients_pass_through_a_node_until_it_takes_over() {
     assert_eq!(relayed.ask("INCR n; RPUSH l a b"), "1; 2");
     let master = format!("[127.0.0.1 {}]", holder.redis().port());
     assert_eq!(relayed.ask("SENTINEL get-master-addr-by-name any"), master);
+    let mut sentinel = RespClient::at_sentinel(node);
+    assert_eq!(sentinel.ask("SENTINEL get-master-addr-by-name any"), master);
+    assert!(sentinel.ask("ROLE").starts_with("[sentinel "));
     holder.stop();
     relayed.expect_end();
     eventually("the node serves", || {

@@ -14,9 +14,11 @@ use crate::traces::{MockCollector, PUT, put_traced, text};
 fn one_process_keeps_its_spaces_apart() {
     let mut collector = MockCollector::start();
     let redis = free_address();
+    let sentinel = free_address();
     let cluster = LocalCluster::start_alone(&|settings| {
         listen_for_redis(settings);
         settings.space_mut("eu".parse().unwrap()).redis = Some(redis);
+        settings.space_mut("eu".parse().unwrap()).sentinel = Some(sentinel);
         settings.telemetry.otlp_endpoint = collector.url.parse().unwrap();
     });
     let a = cluster.at("a");
@@ -29,10 +31,10 @@ fn one_process_keeps_its_spaces_apart() {
     let mut inside = connect();
     assert_eq!(plain.ask("EXISTS k; SET k plain"), "0; OK");
     assert_eq!(inside.ask("EXISTS k; SET k inside; GET k"), "0; OK; inside");
-    assert_eq!(
-        inside.ask("SENTINEL GET-MASTER-ADDR-BY-NAME any"),
-        format!("[{} {}]", redis.ip(), redis.port())
-    );
+    let question = "SENTINEL GET-MASTER-ADDR-BY-NAME any";
+    let master = format!("[{} {}]", redis.ip(), redis.port());
+    assert_eq!(inside.ask(question), master);
+    assert_eq!(RespClient::connect(sentinel).unwrap().ask(question), master);
 
     for region in [&**a, &eu] {
         region.define("t", "register");

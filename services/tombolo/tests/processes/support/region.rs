@@ -88,9 +88,14 @@ impl LocalRegion {
         let pid = process.pid();
         let Settings { tls, listen, .. } = Settings::load(&self.settings_file, []).unwrap();
         let redis = listen.redis.map(|address| format!(" redis={address}")).unwrap_or_default();
+        let sentinel =
+            listen.sentinel.map(|address| format!(" sentinel={address}")).unwrap_or_default();
         let scheme = |mode| if mode == TlsMode::Off { "http" } else { "https" };
         let urls = format!("api={}://{api} admin={}://{admin}", scheme(tls.api), scheme(tls.admin));
-        assert_eq!(line, format!("{name} ready {urls} replication={replication}{redis} pid={pid}"));
+        assert_eq!(
+            line,
+            format!("{name} ready {urls} replication={replication}{redis}{sentinel} pid={pid}")
+        );
     }
 
     /// Changes the settings file. A running process does not notice.
@@ -107,6 +112,10 @@ impl LocalRegion {
 
     pub(crate) fn redis(&self) -> SocketAddr {
         Settings::load(&self.settings_file, []).unwrap().listen.redis.unwrap()
+    }
+
+    pub(crate) fn sentinel(&self) -> SocketAddr {
+        Settings::load(&self.settings_file, []).unwrap().listen.sentinel.unwrap()
     }
 
     pub(crate) fn process(&self) -> &Process {

@@ -13,6 +13,12 @@ pub(crate) fn listen_for_redis(settings: &mut Settings) {
     settings.listen.redis = Some(free_address());
 }
 
+/// Opens a region's Redis listener and its Sentinel listener.
+pub(crate) fn listen_as_sentinel(settings: &mut Settings) {
+    listen_for_redis(settings);
+    settings.listen.sentinel = Some(free_address());
+}
+
 /// One connection. It reads both RESP2 and RESP3.
 #[derive(Debug)]
 pub(crate) struct RespClient {
@@ -38,6 +44,10 @@ impl RespClient {
 
     pub(crate) fn to(region: &LocalRegion) -> Self {
         Self::connect(region.redis()).unwrap()
+    }
+
+    pub(crate) fn at_sentinel(region: &LocalRegion) -> Self {
+        Self::connect(region.sentinel()).unwrap()
     }
 
     /// Sends a pipeline. A semicolon and a space separate its commands.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::{create, issue, revoke, start_alone};
-use crate::support::{RespClient, eventually, listen_for_redis};
+use crate::support::{RespClient, eventually, listen_as_sentinel, listen_for_redis};
 
 #[test]
 fn a_redis_client_has_the_rights_of_its_token_until_that_is_revoked() {
@@ -90,6 +90,32 @@ fn a_confined_token_reaches_only_its_own_connections_and_shard_channels() {
     assert!(ann.ask("MULTI; SET ann:k 1; SCRIPT FLUSH; EXEC").contains("EXECABORT"));
     assert_eq!(ann.ask("SUBSCRIBE +switch-master"), "[subscribe +switch-master 1]");
     assert!(bob.ask("PUBLISH +switch-master elsewhere").starts_with("NOPERM"));
+}
+
+#[test]
+fn a_token_for_one_database_hears_sentinel_but_cannot_speak_for_it() {
+    let cluster = start_alone(&listen_as_sentinel);
+    let a = cluster.at("a");
+    let scopes = ["read", "write"];
+    let shop = issue(a, &json!({"name": "shop", "scopes": scopes, "tables": ["redis-0"]}));
+    let channels = ["+sentinel", "+slave", "-sdown", "+sdown", "+switch-master", "+reboot"];
+    for mut client in [RespClient::to(a), RespClient::at_sentinel(a)] {
+        assert!(client.ask("SENTINEL MASTERS").starts_with("NOAUTH"));
+        assert_eq!(client.ask(&format!("AUTH {shop}")), "OK");
+        client.tell(&format!("SUBSCRIBE {}", channels.join(" ")));
+        for (channel, count) in channels.into_iter().zip(1..) {
+            assert_eq!(client.next_text(), format!("[subscribe {channel} {count}]"));
+        }
+    }
+    let mut sentinel = RespClient::at_sentinel(a);
+    assert_eq!(sentinel.ask(&format!("AUTH {shop}; PSUBSCRIBE *")), "OK; [psubscribe * 1]");
+
+    let writer = issue(a, &json!({"name": "writer", "scopes": scopes}));
+    let mut client = RespClient::to(a);
+    assert_eq!(client.ask(&format!("AUTH {writer}")), "OK");
+    for channel in ["+sentinel", "+reboot"] {
+        assert!(client.ask(&format!("PUBLISH {channel} elsewhere")).starts_with("NOPERM"));
+    }
 }
 
 #[test]
