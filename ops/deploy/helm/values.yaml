@@ -14,6 +14,7 @@ ports:
   admin: 7402
   replication: 7403
   # redis: 7404
+  # sentinel: 7406
 # Use HTTP if tls.admin is off.
 probeScheme: HTTPS
 
@@ -27,6 +28,8 @@ services:
 redis:
   # Listen for Redis clients, with a port and a Service. `ports.redis` and `services.redis` change those.
   enabled: false
+  # Also listen for clients that demand a real sentinel, on a second port of that Service. `ports.sentinel` changes it.
+  sentinel: false
 
 # The Redis ports of spaces, such as { eu: 7405 }. Each gets the Service redis-PORT, which `services` can change.
 # Other settings of [spaces.NAME] go into the settings file or `env`, such as TOMBOLO__SPACES__EU__STORAGE__URL.

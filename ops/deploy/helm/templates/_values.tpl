@@ -19,6 +19,11 @@ so the templates repeat them, and write `(.Values.section).key` for a section th
 {{- $ports := deepCopy .Values.ports }}
 {{- if (.Values.redis).enabled }}
 {{- $ports = merge $ports (dict "redis" (add1 $ports.replication)) }}
+{{- if .Values.redis.sentinel }}
+{{- $ports = merge $ports (dict "sentinel" (add $ports.replication 3)) }}
+{{- end }}
+{{- else if (.Values.redis).sentinel }}
+{{- fail "redis.sentinel needs redis.enabled" }}
 {{- end }}
 {{- /* A port's name has at most 15 characters, so it cannot hold that of a space. */}}
 {{- range .Values.spaceRedisPorts }}
@@ -71,6 +76,9 @@ TOMBOLO__REGION__DATA_DIR: /var/lib/tombolo/{{ . }}
 {{- end }}
 {{- if (.Values.redis).enabled }}
 TOMBOLO__LISTEN__REDIS: "0.0.0.0:{{ (include "tombolo.ports" . | fromJson).redis }}"
+{{- end }}
+{{- if (.Values.redis).sentinel }}
+TOMBOLO__LISTEN__SENTINEL: "0.0.0.0:{{ (include "tombolo.ports" . | fromJson).sentinel }}"
 {{- end }}
 {{- range $space, $port := .Values.spaceRedisPorts }}
 TOMBOLO__SPACES__{{ $space | replace "-" "_" | upper }}__LISTEN__REDIS: "0.0.0.0:{{ int $port }}"

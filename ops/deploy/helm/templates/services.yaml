@@ -26,4 +26,10 @@ spec:
     - name: {{ $listener }}
       port: {{ index $ports $listener }}
       targetPort: {{ $listener }}
+    {{- if and (eq $listener "redis") ($.Values.redis).sentinel }}
+    # A region announces both listeners on one host.
+    - name: sentinel
+      port: {{ $ports.sentinel }}
+      targetPort: sentinel
+    {{- end }}
 {{- end }}
