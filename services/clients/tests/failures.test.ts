@@ -143,6 +143,33 @@ void test("a refused entry of a repeated batch has an unknown outcome", async ()
     assert.deepEqual([await outcome(), await outcome()], ["unknown", "not_applied"]);
 });
 
+const WRITTEN = { status: 201 };
+const HOMELESS = { status: 503, code: "home_unavailable", outcome: "not_applied" };
+const UNANSWERED = { status: 504, code: "forward_unanswered", outcome: "unknown" };
+const MISMATCH = { status: 412, code: "version_mismatch", outcome: "not_applied" };
+
+function entries(...results: object[]): Fault {
+    return () => Promise.resolve(Response.json({ results }));
+}
+
+void test("a batch is repeated in its region with its key while a failover fails an entry", async () => {
+    const first = entries(WRITTEN, UNANSWERED, HOMELESS, HOMELESS);
+    // The second request reads the table's strategy.
+    const { db, regions, used } = behind([first, pass, entries(HOMELESS, MISMATCH, MISMATCH, WRITTEN)]);
+    const results = await db.batch(["a", "b", "c", "d"].map((key) => ({ table: "hits", key, patch: ONE })));
+    assert.deepEqual(results, [WRITTEN, { ...MISMATCH, outcome: "unknown" }, MISMATCH, WRITTEN]);
+    assert.deepEqual([regions, used.size], [[0, 0], 1]);
+});
+
+void test("a batch that cannot outlast a failover returns the results that it has", async () => {
+    const writes = ["hits", "homed"].map((table) => ({ table, key: "outlast", patch: ONE }));
+    const first = entries(WRITTEN, HOMELESS);
+    assert.deepEqual(await behind([first], { retry_ms: 0 }).db.batch(writes), [WRITTEN, HOMELESS]);
+    assert.deepEqual(await behind([first]).db.batch(writes, { idempotency_key: null }), [WRITTEN, HOMELESS]);
+    const { db } = behind([first, pass, lose, pass, refuse(401, "unauthenticated")]);
+    assert.deepEqual(await db.batch(writes), [WRITTEN, { ...HOMELESS, outcome: "unknown" }]);
+});
+
 void test("a durable home, or a harmless write, lets any region repeat", async () => {
     const homed = behind([lose]);
     assert.equal((await homed.db.patch("homed", "a", ONE)).value, 1);

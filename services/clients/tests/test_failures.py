@@ -13,6 +13,14 @@ from faults import Proxy, links, until
 
 ONE = {"increment": 1}
 HOME = {"mode": "leader_follower", "home": "us-east", "acks": "semi_sync"}
+WRITTEN = {"status": 201}
+HOMELESS = {"status": 503, "code": "home_unavailable", "detail": "planted", "outcome": "not_applied"}
+UNANSWERED = {**HOMELESS, "status": 504, "code": "forward_unanswered", "outcome": "unknown"}
+MISMATCH = {**HOMELESS, "status": 412, "code": "version_mismatch"}
+
+
+def entries(*results):
+    return {"status": 200, "results": results}
 
 
 class LostAnswers(unittest.TestCase):
@@ -113,6 +121,23 @@ class LostAnswers(unittest.TestCase):
         db, _, _ = self.behind("lose")
         writes = [{"table": "hits", "key": "absent", "patch": ONE, "if_match": "*"}]
         self.assertEqual([db.batch(writes)[0]["outcome"] for _ in range(2)], ["unknown", "not_applied"])
+
+    def test_a_batch_is_repeated_in_its_region_with_its_key_while_a_failover_fails_an_entry(self):
+        attempts = entries(WRITTEN, UNANSWERED, HOMELESS, HOMELESS), entries(HOMELESS, MISMATCH, MISMATCH, WRITTEN)
+        db, first, second = self.behind(*attempts)
+        results = db.batch([{"table": "hits", "key": key, "patch": ONE} for key in "abcd"])
+        self.assertEqual(results, [WRITTEN, {**MISMATCH, "outcome": "unknown"}, MISMATCH, WRITTEN])
+        self.assertEqual((len(first.keys), len(set(first.keys)), second.keys), (2, 1, []))
+
+    def test_a_batch_that_cannot_outlast_a_failover_returns_the_results_that_it_has(self):
+        writes = [{"table": table, "key": "outlast", "patch": ONE} for table in ("hits", "homed")]
+        first = entries(WRITTEN, HOMELESS)
+        db, _, _ = self.behind(first, retry_s=0)
+        self.assertEqual(db.batch(writes), [WRITTEN, HOMELESS])
+        db, _, _ = self.behind(first)
+        self.assertEqual(db.batch(writes, idempotency_key=None), [WRITTEN, HOMELESS])
+        db, _, _ = self.behind(first, "lose", {"status": 401, "code": "unauthenticated"})
+        self.assertEqual(db.batch(writes), [WRITTEN, {**HOMELESS, "outcome": "unknown"}])
 
     def test_the_last_unit_is_sold_once_although_answers_are_lost(self):
         self.db.define_table("stock", {"type": "bounded_counter"})

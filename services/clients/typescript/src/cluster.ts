@@ -7,6 +7,7 @@
 // A call that regions refuse for its session until its time is up makes the session give up the lost changes.
 
 import { type Call, Failure, type Region, type Reply, type Send, refusalOf, sender, tablePath } from "./attempt.js";
+import { EntryResults } from "./entries.js";
 import {
     OutcomeUnknown,
     Refused,
@@ -67,6 +68,7 @@ export class Cluster {
         }
         const deadline = Math.min(performance.now() + this.#retryMs, repeatsUntil);
         const tried = new Set<Region>();
+        const entries = new EntryResults({ hasLostAnswer: reached !== undefined });
         let isFree = call.write?.repeatsAnywhere ?? false;
         let pauseMs = PAUSE_MS_MIN;
         let region = reached && !isFree ? reached : this.#best();
@@ -91,10 +93,14 @@ export class Cluster {
                 if (!reached) this.#reportLoss(call);
                 else if (performance.now() >= repeatsUntil) throw new Failure(new TomboloError(KEY_TOO_OLD), false);
                 const result = await this.#attempt(region, call, header);
-                return reached && Array.isArray(result) ? doubtRefusals(result as BatchResult[]) : result;
+                if (!Array.isArray(result)) return result;
+                const unwritten = entries.add(result as BatchResult[]);
+                if (!unwritten || !key) return entries.results;
+                failure = new Failure(new Refused(unwritten as Problem), true);
             } catch (caught) {
                 if (!(caught instanceof Failure)) throw caught;
                 failure = caught;
+                if (failure.mayHaveApplied) entries.addLostAnswer();
             }
             tried.add(region);
             this.space.learn(region, failure.error);
@@ -127,6 +133,7 @@ export class Cluster {
                 pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX);
             }
         }
+        if (entries.results) return entries.results;
         const isRenewed = stale && mayRenew && isTransient(error) && (await this.#renewIfLost(call, stale, tried));
         if (isRenewed && (isFree || !reached)) return this.call(call, reached, { mayRenew: false });
         if (error instanceof Unreachable) error = this.#distrust() ?? error;
@@ -253,11 +260,6 @@ export class Cluster {
 function weight(error: Error): number {
     if (isOutside(error)) return 0;
     return error instanceof Unreachable ? 1 : 2;
-}
-
-/** Marks the failed entries of a repeated batch, which its first attempt may have written. */
-function doubtRefusals(results: BatchResult[]): BatchResult[] {
-    return results.map((result) => (result.code ? { ...result, outcome: "unknown" } : result));
 }
 
 /** Waits, and ends early if the signal aborts. */

@@ -17,6 +17,7 @@ from functools import partial
 from typing import Any
 
 from ._attempt import Call, Failure, Reply, Sender, table_path
+from ._entries import EntryResults
 from ._errors import (
     SESSION_LOST,
     OutcomeUnknown,
@@ -68,6 +69,7 @@ class Cluster:
         deadline = min(time.monotonic() + self.retry_s, repeats_until)
         is_free = call.repeats_anywhere
         tried: set[Region] = set()
+        entries = EntryResults(has_lost_answer=reached is not None)
         pause_s = PAUSE_S_MIN
         region = reached if reached and not is_free else self._best()
         telling: Exception | None = None
@@ -91,11 +93,20 @@ class Cluster:
                 if not reached:
                     self._report_loss(call)
                 elif time.monotonic() >= repeats_until:
+                    if entries.results:
+                        return entries.results
                     raise self._doubt(TomboloError(KEY_TOO_OLD), call, reached)
                 result = await self._attempt(region, call, header)
-                return _doubt_refusals(result) if reached and isinstance(result, list) else result
+                if not isinstance(result, list):
+                    return result
+                unwritten = entries.add(result)
+                if not unwritten or not key:
+                    return entries.results
+                failure = Failure(Refused(unwritten), may_have_applied=True)
             except Failure as caught:
                 failure = caught
+                if failure.may_have_applied:
+                    entries.add_lost_answer()
             tried.add(region)
             await self.space.learn(region, failure.error)
             telling = max(failure.error, telling or failure.error, key=_weight)
@@ -127,6 +138,8 @@ class Cluster:
                     break
                 await self.runtime.sleep(wait_s)
                 pause_s = min(2 * pause_s, PAUSE_S_MAX)
+        if entries.results:
+            return entries.results
         is_renewed = stale and may_renew and is_transient(failure.error) and await self._renew_if_lost(stale, tried)
         if is_renewed and (not reached or is_free):
             return await self.call(call, reached, may_renew=False)
@@ -278,8 +291,3 @@ def _weight(error: Exception) -> int:
     if is_outside(error):
         return 0
     return 1 if isinstance(error, Unreachable) else 2
-
-
-def _doubt_refusals(results: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Marks the failed entries of a repeated batch, which its first attempt may have written."""
-    return [{**result, "outcome": "unknown"} if "code" in result else result for result in results]
