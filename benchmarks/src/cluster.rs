@@ -91,8 +91,19 @@ impl BenchCluster {
         names: &[&str],
         network: NetworkOptions,
     ) -> anyhow::Result<(Self, EmulatedWan)> {
+        Self::start_apart_with(site, names, network, |_| {}).await
+    }
+
+    /// Does the same with adjusted settings.
+    pub(crate) async fn start_apart_with(
+        site: &BenchSite,
+        names: &[&str],
+        network: NetworkOptions,
+        adjust: impl Fn(&mut Settings),
+    ) -> anyhow::Result<(Self, EmulatedWan)> {
         let site = &site.nested()?;
         let mut settings = cluster_settings(names, site.folder(), free_address);
+        settings.iter_mut().for_each(adjust);
         let distance = EmulatedWan::between(&mut settings, network)?;
         Ok((Self::run(site, settings, ProcessSession::Shared).await?, distance))
     }

@@ -1,11 +1,15 @@
 //! Compares the durable writes of two clusters, which take turns under the same load.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use serde_json::json;
 use tokio::time::Instant;
+use tombolo_harness::free_address;
 
 use crate::cluster::BenchCluster;
+use crate::http;
 use crate::load::{BenchLoad, LoadLength, StoreProtocol};
 use crate::report::{BenchReport, Percentiles, ReportTable, median};
 use crate::run::BenchSite;
@@ -37,14 +41,14 @@ impl ClusterPair {
     pub(crate) async fn measure(self, report: &mut BenchReport) -> anyhow::Result<Vec<f64>> {
         let Self { keys, measured, .. } = self;
         for side in &self.sides {
-            side.load(BenchLoad::fill(side.cluster.regions[0].api, keys)).await?;
+            side.load(BenchLoad::fill(side.server(), keys)).await?;
         }
         let mut trial = 0;
         let turn = async |index: usize| {
             let side = &self.sides[index];
             trial += 1;
             let length = LoadLength::Time { warm_up: WARM_UP, measured };
-            side.load(BenchLoad::put(side.cluster.regions[0].api, keys, trial, length)).await
+            side.load(BenchLoad::put(side.server(), keys, trial, length)).await
         };
         let rounds = report.surroundings.rounds(self.title, self.rounds, 2, turn).await?;
         let mut table = ReportTable::new("PUT, 64 connections", COLUMNS);
@@ -69,6 +73,31 @@ impl ComparedCluster {
     ) -> anyhow::Result<Self> {
         let cluster = BenchCluster::start(site, &REGIONS[..regions], |_| {}).await?;
         Ok(Self { name, cluster, protocol: StoreProtocol::Tombolo })
+    }
+
+    /// Starts all regions. The first takes Redis's commands, and forwards them to their `semi_sync` home.
+    pub(crate) async fn start_forwarding_redis(
+        name: &'static str,
+        site: &BenchSite,
+    ) -> anyhow::Result<Self> {
+        let cluster = BenchCluster::start(site, &REGIONS, |settings| {
+            settings.listen.redis = Some(free_address());
+        })
+        .await?;
+        let strategy = json!({"mode": "leader_follower", "home": REGIONS[1], "acks": "semi_sync"});
+        let database = json!({"type": "redis", "consistency": "strong", "strategy": strategy});
+        let api = cluster.regions[0].api;
+        http::call(api, "PUT", "/v1/tables/redis-0", Some(&database.to_string())).await?;
+        Ok(Self { name, cluster, protocol: StoreProtocol::Redis })
+    }
+
+    /// Returns the listener that takes the load.
+    fn server(&self) -> SocketAddr {
+        let region = &self.cluster.regions[0];
+        match (&self.protocol, region.settings.listen.redis) {
+            (StoreProtocol::Redis, Some(listener)) => listener,
+            _ => region.api,
+        }
     }
 
     /// Runs a trial, reads it back, and waits until the cluster is idle, so that neither side pays for the other.

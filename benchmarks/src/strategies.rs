@@ -11,6 +11,7 @@ mod document;
 mod failures;
 mod healthy;
 mod many_tables;
+mod pauses;
 mod picture;
 mod tables;
 
@@ -44,6 +45,12 @@ pub(crate) struct Options {
     /// Measures only the failover of many tables, and writes no page.
     #[arg(long, conflicts_with = "docs")]
     only_many_tables: bool,
+    /// Measures only the longest pause of clients whose home fails, and writes no page.
+    #[arg(long, conflicts_with_all = ["docs", "only_many_tables"])]
+    only_pauses: bool,
+    /// The rounds of each fault in which the longest pause is measured.
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=99))]
+    rounds: u32,
 }
 
 impl Benchmark for Options {
@@ -52,6 +59,10 @@ impl Benchmark for Options {
         let page = docs.join(document::FILE);
         check_file(&page)?;
 
+        if self.only_pauses {
+            pauses::measure(run, self.rounds).await?.add_to(&mut run.report);
+            return Ok(());
+        }
         let many_tables = many_tables::measure(run).await?;
         if self.only_many_tables {
             many_tables.add_to(&mut run.report);
@@ -77,6 +88,8 @@ impl Benchmark for Options {
             tables::failure(failure, &found).add_to(&mut run.report);
             outcomes.push((failure, found));
         }
+        let pauses = pauses::measure(run, self.rounds).await?;
+        pauses.add_to(&mut run.report);
         many_tables.add_to(&mut run.report);
         ensure!(broken.is_empty(), "guarantees were broken:\n{}", broken.join("\n"));
         if self.only_goals {
@@ -88,6 +101,7 @@ impl Benchmark for Options {
             tables::writes(&healthy),
             document::reads(&healthy),
             document::failures(&outcomes),
+            pauses,
             many_tables,
         ];
         write_file(&page, &document::text(&run.report, self.samples, &conclusions, &sections)?)

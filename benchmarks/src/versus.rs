@@ -21,13 +21,22 @@ pub(crate) struct Options {
     /// The number of rounds.
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=99))]
     rounds: u32,
+    /// Compares Redis writes that a region forwards to their home.
+    #[arg(long)]
+    forwarded_redis: bool,
 }
 
 impl Benchmark for Options {
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let mut earlier = run.site.clone();
         earlier.binary = Binary::find(Some(&self.earlier))?.into();
-        let side = |name, site| ComparedCluster::start(name, site, REGIONS.len());
+        let side = async |name, site| {
+            if self.forwarded_redis {
+                ComparedCluster::start_forwarding_redis(name, site).await
+            } else {
+                ComparedCluster::start(name, site, REGIONS.len()).await
+            }
+        };
         let pair = ClusterPair {
             title: "Writes of two binaries",
             sides: [side("earlier", &earlier).await?, side("this", &run.site).await?],
@@ -36,8 +45,9 @@ impl Benchmark for Options {
             measured: Duration::from_secs(3),
         };
         let ratios = pair.measure(&mut run.report).await?;
-        let goal = "PUT/s ÷ those of the earlier binary, 3 regions, 64 connections";
-        run.report.add_median_goal(goal, GoalThreshold::AtLeast(0.97), &ratios);
+        let write = if self.forwarded_redis { "forwarded SET" } else { "PUT" };
+        let goal = format!("{write}/s ÷ those of the earlier binary, 3 regions, 64 connections");
+        run.report.add_median_goal(&goal, GoalThreshold::AtLeast(0.97), &ratios);
         run.report.surroundings.sample().await
     }
 }

@@ -91,24 +91,19 @@ const CONCLUSIONS: [(&str, ConclusionCheck); 9] = [
         },
     ),
     (
-        "**A follower that loses its link to the home cannot write.** Multi-leader and W=2 R=2 writes go on.",
+        "**Requests go around a cut link to the home.** `async`, `semi_sync`, multi-leader and W=2 R=2 writes go on, and so do `strong` reads.",
         |run| {
             let stops = |configuration| run.stops(FailureScenario::Link, configuration);
-            [ASYNC, SEMI_SYNC, SYNC].into_iter().all(stops)
-                && ![LOCAL, TWO_COPIES, BALANCED].into_iter().any(stops)
+            ![ASYNC, SEMI_SYNC, LOCAL, TWO_COPIES, BALANCED].into_iter().any(stops)
+                && !run.refuses(FailureScenario::Link, SEMI_SYNC, "strong")
         },
     ),
     (
         "**A failure stops some reads too.** Without a home, `bounded` reads need recent word from every region.\n  \
-         `strong` reads need the link to the home, and `quorum` reads with R=3 need every region.",
+         `quorum` reads with R=3 need every region.",
         |run| {
-            let refuses = |failure, configuration, level| {
-                let impact = run.impact(failure, configuration);
-                impact.is_some_and(|impact| impact.refused_levels.contains(&level))
-            };
-            refuses(FailureScenario::Follower, LOCAL, "bounded")
-                && refuses(FailureScenario::Link, ASYNC, "strong")
-                && refuses(FailureScenario::Follower, READ_ALL, "quorum")
+            run.refuses(FailureScenario::Follower, LOCAL, "bounded")
+                && run.refuses(FailureScenario::Follower, READ_ALL, "quorum")
         },
     ),
     (
@@ -156,6 +151,11 @@ impl StrategyFigures<'_> {
     fn impact(&self, failure: FailureScenario, of: Configuration) -> Option<&FailureImpact> {
         let (_, impacts) = self.failures.iter().find(|(scenario, _)| *scenario == failure)?;
         impacts.iter().find(|impact| impact.configuration == of)
+    }
+
+    /// Returns true if the observing region refused reads at `level`.
+    fn refuses(&self, failure: FailureScenario, of: Configuration, level: &'static str) -> bool {
+        self.impact(failure, of).is_some_and(|impact| impact.refused_levels.contains(&level))
     }
 
     /// Returns true if the observing region's writes did not resume.

@@ -19,7 +19,7 @@ use crate::http::{self, TimedResponse};
 pub(super) const OBSERVER: usize = 1;
 
 /// The time of writing before the failure.
-const WARM_UP: Duration = Duration::from_secs(2);
+pub(super) const WARM_UP: Duration = Duration::from_secs(2);
 /// The time of writing after the failure.
 pub(super) const WINDOW: Duration = Duration::from_secs(8);
 /// The time after the loss of the home at which an operator fails the async table over.
