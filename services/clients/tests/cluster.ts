@@ -7,7 +7,7 @@ import PouchDB from "pouchdb-core";
 import { type ClusterOptions, startCluster, type TestCluster } from "tombolo/testing";
 
 export const [US, EU, AP] = [0, 1, 2];
-const NAMES = ["us-east", "eu-west", "ap-southeast"];
+export const NAMES = ["us-east", "eu-west", "ap-southeast"];
 const PATIENCE_MS = 60_000;
 
 /** Repeats `check` until it passes. At the deadline it throws the last failure. */
@@ -97,6 +97,18 @@ export class Cluster extends Regions {
             await work();
         } finally {
             await this.running.restart(NAMES[region]);
+        }
+    }
+
+    /** Runs `work` while a region's process stands still. Its connections stay open. */
+    async whileFrozen(region: number, work: () => unknown): Promise<void> {
+        const { pid } = this.running.region(NAMES[region]);
+        assert.ok(pid, `${NAMES[region]} does not run`);
+        process.kill(pid, "SIGSTOP");
+        try {
+            await work();
+        } finally {
+            process.kill(pid, "SIGCONT");
         }
     }
 

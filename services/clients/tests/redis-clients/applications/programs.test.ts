@@ -10,9 +10,8 @@ import type { TestContext } from "node:test";
 import { promisify } from "node:util";
 import { Redis } from "ioredis";
 import { eventually } from "../../cluster.js";
-import { type Database, HOMED, LOCAL, startSetups, url } from "./setups.js";
+import { type Database, FOLDER, HOMED, LOCAL, startSetups, url } from "./setups.js";
 
-const FOLDER = "tests/redis-clients/applications";
 /** Only the exporter's test writes to this database. */
 const MONITORED = 2;
 

@@ -15,6 +15,9 @@ type Scenario = (t: TestContext, here: Database, there: Database) => Promise<voi
 export const LOCAL = 0;
 /** The database whose home is EU, if the cluster has that region. */
 export const HOMED = 1;
+export const STRATEGY = { mode: "leader_follower", home: "eu-west", acks: "semi_sync" };
+/** The programs run in this folder. */
+export const FOLDER = "tests/redis-clients/applications";
 
 export function database(cluster: Cluster, region: number, db: number): Database {
     return { host: "127.0.0.1", port: Number(new URL(cluster.urls[region]).port) + 3, db };
@@ -27,8 +30,7 @@ export function url({ host, port, db }: Database): string {
 export async function startWithHome(regions?: string[]): Promise<Cluster> {
     const cluster = await Cluster.start({ regions });
     const table = `/v1/tables/redis-${HOMED}`;
-    const strategy = { mode: "leader_follower", home: "eu-west", acks: "semi_sync" };
-    await cluster.api(US, "PUT", table, { type: "redis", consistency: "strong", strategy });
+    await cluster.api(US, "PUT", table, { type: "redis", consistency: "strong", strategy: STRATEGY });
     for (const region of cluster.urls.keys()) await eventually(() => cluster.api(region, "GET", table));
     return cluster;
 }
