@@ -218,10 +218,14 @@ impl<'a> Attempts<'a> {
             (Setback::Unanswered | Setback::Final, ..) => return false,
         }
         self.table = loop {
-            if self.is_too_late().await {
+            if self.is_home_lost().await {
                 return false;
             }
             sleep(RETRY).await;
+            // This region may have been frozen meanwhile, for longer than the home keeps its records.
+            if Instant::now() >= self.deadline {
+                return false;
+            }
             let Some(table) = self.present_table().filter(|_| !has_left()) else { return false };
             if table.reign.takeover.is_none() {
                 break table;
@@ -256,18 +260,17 @@ impl<'a> Attempts<'a> {
         }
     }
 
-    async fn is_too_late(&mut self) -> bool {
+    /// Returns true if the home has been missing for so long that no command waits for it.
+    async fn is_home_lost(&mut self) -> bool {
         let now = Instant::now();
         if now >= self.next_check
             && let Some(home) = self.present_table().and_then(|it| it.shape.strategy.home())
         {
             let missing = self.region.cluster().homes().missing_for(home, HOME_WAIT_MAX).await;
             self.next_check = now + HOME_WAIT_MAX.saturating_sub(missing);
-            if missing >= HOME_WAIT_MAX {
-                return true;
-            }
+            return missing >= HOME_WAIT_MAX;
         }
-        now >= self.deadline
+        false
     }
 
     /// Returns the client's error after the last attempt has failed with `error`.
