@@ -1,8 +1,8 @@
 //! A region that was frozen for a minute finds all its deadlines passed, although its clients have sent everything in time.
 //! Its timers even fire before it learns that the sockets have bytes.
 //!
-//! So a client timer counts only the time for which the process runs. It wakes in steps, and leaves out a step that took
-//! much too long. A slow client gains nothing, because it cannot delay a step.
+//! So a client timer counts only the time for which the process runs. It wakes in steps, and leaves out the first step
+//! that took much too long. Each further one counts as two steps, or an overloaded process would never end a slow client.
 
 use core::mem::replace;
 use core::pin::pin;
@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 
 /// The number of steps in a timeout.
 const STEPS: u32 = 10;
-/// A shorter step would often be late on a busy worker, and never count.
+/// A shorter step would often be late on a busy worker.
 const SHORTEST_STEP: Duration = Duration::from_millis(50);
 
 /// The time that a client has for a handshake, a head or a body.
@@ -24,6 +24,8 @@ pub(crate) struct ClientTimer {
     /// The time that has counted until `read_at`.
     elapsed: Duration,
     read_at: Instant,
+    /// True once a step has taken much too long.
+    was_late: bool,
 }
 
 impl ClientTimer {
@@ -33,6 +35,7 @@ impl ClientTimer {
             extension: Duration::ZERO,
             elapsed: Duration::ZERO,
             read_at: Instant::now(),
+            was_late: false,
         }
     }
 
@@ -78,15 +81,19 @@ impl ClientTimer {
     fn read_elapsed(&mut self) -> Duration {
         let now = Instant::now();
         let passed = now - replace(&mut self.read_at, now);
-        if passed <= 2 * self.step() {
-            self.elapsed += passed;
+        let longest = 2 * self.step();
+        let is_late = passed > longest;
+        if !is_late || self.was_late {
+            self.elapsed += passed.min(longest);
         }
+        self.was_late |= is_late;
         self.elapsed
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt as _;
     use tokio::time::advance;
 
     use super::*;
@@ -102,5 +109,15 @@ mod tests {
             tokio::join!(biased; timer.expiry(), advance(freeze));
             assert_eq!(began.elapsed(), 10 * SECOND + freeze);
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_time_ends_although_every_step_is_late() {
+        let mut timer = ClientTimer::start(10 * SECOND);
+        for _ in 0..6 {
+            assert_eq!(timer.expiry().now_or_never(), None);
+            advance(3 * SECOND).await;
+        }
+        assert_eq!(timer.expiry().now_or_never(), Some(()));
     }
 }
