@@ -41,7 +41,10 @@ pub(crate) fn parse(text: &JsonText, regions: &[RegionId]) -> Result<TableShape,
     let value: Value = value.map_err(|error| bad(format!("{error}")))?;
     let members = value.as_object().ok_or_else(|| bad("expected a JSON object"))?;
     let requested = RequestedDefinition::read(members)?;
-    let unknown = |name: &&String| !vocabulary::DEFINITION_MEMBERS.contains(&name.as_str());
+    // `tombolo tables apply` of 0.4.0 sends the `declared_home` of a printed table back.
+    let unknown = |name: &&String| {
+        *name != "declared_home" && !vocabulary::DEFINITION_MEMBERS.contains(&name.as_str())
+    };
     if let Some(name) = members.keys().find(unknown) {
         return Err(Problem::UnknownMember { name: excerpt(name) });
     }

@@ -33,6 +33,13 @@ fn only_the_type_is_needed() {
 }
 
 #[test]
+fn the_declared_home_of_a_printed_table_is_ignored() {
+    let members = r#""type":"register","strategy":{"mode":"leader_follower","home":"us-east"}"#;
+    let printed = parsed(&format!(r#"{{{members},"declared_home":"eu-west"}}"#)).unwrap();
+    assert_eq!(printed, parsed(&format!("{{{members}}}")).unwrap());
+}
+
+#[test]
 fn every_resolver_that_is_built_can_be_asked_for() {
     for data_type in DataType::ALL {
         for resolver in ResolverKind::for_type(data_type) {
