@@ -75,9 +75,9 @@ fn named(key: Option<String>, mut members: Map<String, Value>) -> Result<NamedDe
         members.retain(|member, _| !PRINTED_STATE.contains(&member.as_str()));
         // The printed strategy names the acting home, which a failover may have chosen.
         if let Some(declared) = members.remove("declared_home")
-            && let Some(Value::Object(strategy)) = members.get_mut("strategy")
+            && let Some(home) = members.get_mut("strategy").and_then(|it| it.get_mut("home"))
         {
-            strategy.insert("home".to_owned(), declared);
+            *home = declared;
         }
     }
     Ok(NamedDefinition { name, definition: members.into() })
@@ -110,6 +110,8 @@ mod tests {
     fn a_printed_table_gets_its_declared_home() {
         let printed = r#"[{"name":"t","id":"a:1","strategy":{"home":"b"},"declared_home":"a"}]"#;
         assert_eq!(parse(printed).unwrap()[0].definition, json!({"strategy": {"home": "a"}}));
+        let edited = printed.replace(r#""home":"b""#, r#""mode":"quorum""#);
+        assert_eq!(parse(&edited).unwrap()[0].definition, json!({"strategy": {"mode": "quorum"}}));
     }
 
     #[test]
