@@ -13,7 +13,7 @@ use rustix::process::Signal;
 use serde_json::json;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, sleep_until};
-use tombolo_harness::free_address;
+use tombolo_harness::{free_address, throttle};
 
 use super::configuration::{Configuration, REGIONS};
 use super::failures::{OBSERVER, PAUSE, WARM_UP, WINDOW};
@@ -161,7 +161,7 @@ fn write_by_redis(listener: SocketAddr, end: Instant) -> anyhow::Result<Interrup
             Err(error) if error.is_io_error() => return Err(error.into()),
             Err(_) => log.errors += 1,
         }
-        std::thread::sleep(PAUSE);
+        throttle(PAUSE);
     }
     Ok(log.close(Instant::now()))
 }

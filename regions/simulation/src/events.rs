@@ -71,9 +71,9 @@ pub(crate) enum ObservedEvent {
     LossDue(RegionIndex),
     /// The workload of failovers wants this fault.
     FaultDue(DirectedFault),
-    /// That workload wants its fault to end.
+    /// The workload of failovers wants its fault to end.
     MendDue,
-    /// That workload asks for the homes of a cluster that has recovered, or for what the cluster lacks.
+    /// The workload of failovers asks for the homes of a recovered cluster, or for what the cluster lacks.
     HomesDue(oneshot::Sender<Result<Homes, String>>),
     /// The strategies workload ended with this verdict.
     WorkloadEnded(Result<(), Violation>),
