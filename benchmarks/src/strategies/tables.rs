@@ -111,7 +111,7 @@ fn explanation(failure: FailureScenario) -> String {
         ),
         FailureScenario::Link => format!(
             "The link between {home} and {observer} drops everything. Both still reach {follower}, which\n\
-             relays changes. It does not relay forwarded requests or quorum probes."
+             relays changes and forwarded requests, but no quorum probes."
         ),
     }
 }
