@@ -26,7 +26,7 @@ fn links_are_paused_and_resumed_in_another_region_which_audits_the_viewer() {
         &format!("pause ap-southeast --admin-url {}", eu.client.admin_url()),
     );
     tab.follow("#pause-ap-southeast", "");
-    tab.see("#pause-impact", "clients of eu-west: orders");
+    tab.see("#pause-impact", "No table would stop.");
     assert_readable(&tab);
     assert_ne!(eu.client.link(&ap.name)["state"], "paused");
     tab.follow("#submit", "");
