@@ -6,11 +6,11 @@
 use std::sync::Arc;
 
 use tombolo_protocol::{
-    JoinedItem, JournalFrame, JournalRecord, Protocols, TokenFile, change_dot, decode_catalog,
-    decode_change, decode_exceptions, decode_item_diff, decode_joined_item, decode_ledger_record,
-    decode_position, decode_row, decode_void_write, decode_voter_record, encode_catalog,
-    encode_exceptions, encode_item_diff, encode_joined_item, encode_ledger_record, encode_position,
-    encode_row, encode_void_write, encode_voter_record, row_is_contested,
+    JoinedItem, JournalFrame, JournalRecord, Protocols, TokenFile, change_dot, change_stamp,
+    decode_catalog, decode_change, decode_exceptions, decode_item_diff, decode_joined_item,
+    decode_ledger_record, decode_position, decode_row, decode_void_write, decode_voter_record,
+    encode_catalog, encode_exceptions, encode_item_diff, encode_joined_item, encode_ledger_record,
+    encode_position, encode_row, encode_void_write, encode_voter_record, row_is_contested,
 };
 use tombolo_simulation::disk::SimulatedDisk;
 use tombolo_storage::disk::Disk;
@@ -118,6 +118,7 @@ fn payload(bytes: &[u8]) {
             Ok(JournalRecord::Change(record)) => {
                 if let Ok(change) = decode_change(record) {
                     assert_eq!(change_dot(record), Ok(change.dot), "a change of another name");
+                    assert_eq!(change_stamp(record), Ok(change.stamp), "a change of another time");
                 }
                 record
             }

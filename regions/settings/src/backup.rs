@@ -63,6 +63,9 @@ section! {
         "directory" directory: BackupDirectory [None] = BackupDirectory::default(), DIRECTORY;
         /// The time from one scheduled backup to the next. 0 turns the schedule off.
         "interval_s" interval: Duration [Seconds] = Duration::ZERO, range(0, 366 * 86_400);
+        /// The time from one piece of the archive to the next. The archive holds the changes since each scheduled
+        /// backup, so that a restore can reach any time. 0 turns it off.
+        "archive_interval_s" archive_interval: Duration [Seconds] = Duration::ZERO, range(0, 86_400);
         /// The number of scheduled backups that are kept, in the directory and in the bucket.
         "keep" keep: usize [Count] = 7, range(1, 10_000);
         /// The folder in S3-compatible storage to which scheduled backups are uploaded.
@@ -94,6 +97,12 @@ impl Backup {
         if self.s3_url.is_some() && self.interval.is_zero() {
             return Err(SettingsError::NeededBy { key: "backup.interval_s", by: "backup.s3_url" });
         }
+        if !self.archive_interval.is_zero() && self.interval.is_zero() {
+            return Err(SettingsError::NeededBy {
+                key: "backup.interval_s",
+                by: "backup.archive_interval_s",
+            });
+        }
         Ok(())
     }
 }
@@ -112,6 +121,12 @@ mod tests {
         assert!(backup.check().unwrap_err().to_string().starts_with("backup.directory is not set"));
         backup.directory = "/b".parse().unwrap();
         backup.check().unwrap();
+    }
+
+    #[test]
+    fn an_archive_needs_a_schedule() {
+        let backup = Backup { archive_interval: Duration::from_secs(10), ..Backup::default() };
+        assert!(backup.check().unwrap_err().to_string().contains("backup.archive_interval_s"));
     }
 
     #[test]

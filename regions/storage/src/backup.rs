@@ -11,6 +11,7 @@
 //! A backup deliberately has no identity. [`restore`] starts a new incarnation, because peers may have seen
 //! later writes of the old one.
 
+pub mod archive;
 mod last_backups;
 mod loading;
 mod manifest;

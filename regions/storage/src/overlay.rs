@@ -150,7 +150,6 @@ pub struct Overlay {
     frame: JournalFrameBuilder,
     /// The items in the active layer whose versions the open group supersedes.
     replaced: Vec<Arc<Versions>>,
-    durable_end: JournalPosition,
     /// The catalog that the staged states agree with.
     catalog: Arc<Catalog>,
     indexes: Indexes,
@@ -191,6 +190,7 @@ impl Overlay {
             position: Arc::new(position.clone()),
             catalog: Arc::new(recovered.catalog),
             exceptions: recovered.exceptions,
+            journal_end: durable_end,
         };
         Self {
             options,
@@ -231,7 +231,6 @@ impl Overlay {
             position,
             frame: JournalFrameBuilder::default(),
             replaced: Vec::new(),
-            durable_end,
         }
     }
 
@@ -325,7 +324,7 @@ impl Overlay {
 
     /// Returns the journal position after the last published group.
     pub(crate) fn durable_end(&self) -> JournalPosition {
-        self.durable_end
+        self.view.load().journal_end
     }
 
     /// Returns true if items reflect changes beyond the region's position. This is valid only during a state
@@ -410,12 +409,12 @@ impl Overlay {
             position: Arc::clone(&group.position),
             catalog: Arc::clone(&group.catalog),
             exceptions: Arc::clone(&group.exceptions),
+            journal_end: end,
         };
         let replaced = self.view.swap(Arc::new(next));
         self.oldest_read = self.readers.supersede(&replaced, group.commit);
         group.layer.prune(&group.replaced, self.oldest_read);
         self.prune_hints();
-        self.durable_end = end;
         if let Some(sealed) = self.pending.iter_mut().find(|s| s.commit == group.commit) {
             sealed.after = Some(StateCheckpoint {
                 position: (*group.position).clone(),

@@ -1,5 +1,6 @@
 //! The store opens a region's state and replays the journal from the state's checkpoint.
 
+mod detached;
 mod follower;
 mod read_ahead;
 mod replay;
@@ -12,6 +13,7 @@ use tombolo_protocol::{RegionPosition, encode_position};
 use tombolo_replication::idempotency::LedgerLimits;
 use tombolo_replication::leader::Applier;
 
+pub(crate) use self::detached::DetachedState;
 pub use self::follower::{Followed, Follower};
 use self::replay::Replay;
 use crate::disk::Disk;

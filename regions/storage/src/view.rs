@@ -41,6 +41,7 @@ pub use self::prefetch::Prefetched;
 pub use self::requests::RequestPage;
 pub use self::walk::WalkedRow;
 use crate::collections::{CollectionUse, Found, Retention};
+use crate::journal::JournalPosition;
 use crate::keys::byte_range::ByteRange;
 use crate::keys::item_bytes::{item_bytes, key_of, table_bytes};
 use crate::keys::merge::{Row, Source, merge};
@@ -59,6 +60,8 @@ pub struct View {
     pub(crate) vector: Arc<VersionVector>,
     pub(crate) catalog: Arc<Catalog>,
     pub(crate) exceptions: Arc<Exceptions>,
+    /// The journal position after the last group that it shows.
+    pub(crate) journal_end: JournalPosition,
 }
 
 impl View {

@@ -6,7 +6,7 @@ pub(crate) mod idempotency;
 mod items;
 pub(crate) mod recorded_conflict;
 
-use tombolo_causality::{Dot, ReplicaId};
+use tombolo_causality::{Dot, HybridTimestamp, ReplicaId};
 use tombolo_datatypes::Delta;
 use tombolo_replication::tentative::Tentative;
 use tombolo_replication::{Body, Catalog, Change, Gate, SealedChange, SpanContext, TableId};
@@ -14,6 +14,7 @@ use tombolo_replication::{Body, Catalog, Change, Gate, SealedChange, SpanContext
 pub use self::decoder::ChangeDecoder;
 pub use self::items::EncodedItems;
 use crate::envelope::{INITIAL_CAPACITY, append, strip_version, take};
+use crate::fields::FieldReader;
 use crate::limits::{ITEMS_MAX, REPLACED_MAX};
 use crate::replica_table::ReplicaTable;
 use crate::rules::{FormatViolation, ascending, at_most, distinct, require};
@@ -83,6 +84,17 @@ pub fn change_dot(bytes: &[u8]) -> Result<Dot, DecodeError> {
     require(WHAT, seq > 0 && replicas > 0)?;
     let (author, _) = take::<ReplicaId>(WHAT, rest)?;
     Ok(Dot::new(author, seq))
+}
+
+/// Decodes only the stamp of a change.
+pub fn change_stamp(bytes: &[u8]) -> Result<HybridTimestamp, DecodeError> {
+    let mut fields = FieldReader { what: WHAT, rest: strip_version(WHAT, VERSION, bytes)? };
+    let (_seq, replicas): (u64, u64) = fields.take()?;
+    for _ in 0..replicas {
+        // Borrowing a region's name is faster than checking it.
+        let (_region, _incarnation, _partition): (&[u8], u64, u16) = fields.take()?;
+    }
+    Ok(HybridTimestamp::from_wide_bits(fields.take()?))
 }
 
 /// Checks the invariants that the types do not enforce, apart from those within deltas. The replica table checks dots and vectors.

@@ -68,7 +68,9 @@ pub use agreement::{decode_voter_record, encode_voter_record};
 pub use base_vector::BaseVector;
 pub use borrow::BorrowRequest;
 pub use catalog::{decode_catalog, encode_catalog};
-pub use change::{ChangeDecoder, EncodedItems, change_dot, decode_change, seal, seal_with};
+pub use change::{
+    ChangeDecoder, EncodedItems, change_dot, change_stamp, decode_change, seal, seal_with,
+};
 pub use conflict_cursor::{ConflictCursor, decode_conflict_cursor, encode_conflict_cursor};
 pub use cursor::{ScanCursor, ScanOrder, decode_cursor, encode_cursor};
 pub use definition::encode_definition;

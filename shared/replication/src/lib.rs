@@ -48,6 +48,7 @@ pub mod read_router;
 pub mod reconciler;
 mod reign;
 pub mod request;
+pub mod restore_point;
 pub mod retention;
 pub mod scheduler;
 mod schema;

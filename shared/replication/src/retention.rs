@@ -1,8 +1,8 @@
 //! Retention decides which journal segments may be deleted.
 //!
-//! A segment is kept until its changes are in redb and every peer has acknowledged them. Beyond the journal's
-//! size limit, acknowledgements are no longer awaited, so an absent peer never blocks local writes. That peer
-//! then needs a state transfer.
+//! A segment is kept until its changes are in redb, every peer has acknowledged them, and the archive has them. Beyond
+//! the journal's size limit, only redb is awaited, so an absent peer never blocks local writes. That peer then needs a
+//! state transfer, and the archive a new backup.
 //!
 //! The change feed keeps segments longer, within an [allowance](FeedAllowance) that gives way to a full disk.
 
@@ -77,16 +77,25 @@ impl FeedAllowance {
     }
 }
 
+/// The progress of the journal's readers.
+#[derive(Clone, Copy, Debug)]
+pub struct JournalProgress<'a> {
+    /// The segments before this one are in redb.
+    pub materialized: u64,
+    /// The archive needs no segment before this one.
+    pub archived: u64,
+    /// The durable vector of each peer.
+    pub acknowledged: &'a [VersionVector],
+}
+
 /// Returns the number of the first segment to keep.
 ///
 /// `segments` are the closed ones, oldest first. `open` and `open_bytes` describe the segment being written.
-/// Segments before `materialized` are in redb. `acknowledged` holds each peer's durable vector.
 pub fn release_before(
     segments: &[Segment],
     open: u64,
     open_bytes: u64,
-    materialized: u64,
-    acknowledged: &[VersionVector],
+    JournalProgress { materialized, archived, acknowledged }: JournalProgress<'_>,
     journal_bytes_max: u64,
 ) -> u64 {
     let mut kept_bytes: u64 = open_bytes + segments.iter().map(|s| s.bytes).sum::<u64>();
@@ -94,7 +103,8 @@ pub fn release_before(
         if segment.number >= materialized {
             return segment.number;
         }
-        let everyone_has_it = acknowledged.iter().all(|vector| vector.descends(&segment.end));
+        let everyone_has_it = segment.number < archived
+            && acknowledged.iter().all(|vector| vector.descends(&segment.end));
         if !everyone_has_it && kept_bytes <= journal_bytes_max {
             return segment.number;
         }
@@ -147,25 +157,36 @@ mod tests {
         assert!(allowance.is_cut_short(0, 99, 40, 10));
     }
 
+    fn progress(materialized: u64, acknowledged: &[VersionVector]) -> JournalProgress<'_> {
+        JournalProgress { materialized, archived: u64::MAX, acknowledged }
+    }
+
+    #[test]
+    fn the_archive_keeps_segments_as_a_peer_does() {
+        let behind = JournalProgress { archived: 2, ..progress(4, &[]) };
+        assert_eq!(release_before(&segments(), 4, 10, behind, 30), 2);
+        assert_eq!(release_before(&segments(), 4, 10, behind, 29), 3);
+    }
+
     #[test]
     fn fully_acknowledged_segments_are_released() {
         let peers = [upto(250), upto(300)];
-        assert_eq!(release_before(&segments(), 4, 10, 4, &peers, 1_000), 3);
-        assert_eq!(release_before(&segments(), 4, 10, 4, &[], 1_000), 4);
+        assert_eq!(release_before(&segments(), 4, 10, progress(4, &peers), 1_000), 3);
+        assert_eq!(release_before(&segments(), 4, 10, progress(4, &[]), 1_000), 4);
     }
 
     #[test]
     fn past_the_limit_the_log_moves_on_without_the_slowest() {
         let peers = [upto(0), upto(300)];
-        assert_eq!(release_before(&segments(), 4, 10, 4, &peers, 40), 1);
-        assert_eq!(release_before(&segments(), 4, 10, 4, &peers, 39), 2);
-        assert_eq!(release_before(&segments(), 4, 10, 4, &peers, 0), 4);
+        assert_eq!(release_before(&segments(), 4, 10, progress(4, &peers), 40), 1);
+        assert_eq!(release_before(&segments(), 4, 10, progress(4, &peers), 39), 2);
+        assert_eq!(release_before(&segments(), 4, 10, progress(4, &peers), 0), 4);
     }
 
     #[test]
     fn unmaterialized_segments_are_never_released() {
         let peers = [upto(300)];
-        assert_eq!(release_before(&segments(), 4, 10, 2, &peers, 0), 2);
-        assert_eq!(release_before(&segments(), 4, 10, 1, &peers, 0), 1);
+        assert_eq!(release_before(&segments(), 4, 10, progress(2, &peers), 0), 2);
+        assert_eq!(release_before(&segments(), 4, 10, progress(1, &peers), 0), 1);
     }
 }

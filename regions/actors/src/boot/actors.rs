@@ -31,6 +31,7 @@ use crate::peers::forwarding::ForwardHandlers;
 use crate::peers::links::Links;
 use crate::recovery::backups::Backups;
 use crate::recovery::verification::Verifier;
+use crate::status::archive_hold::ArchiveHold;
 use crate::status::feed_status::FeedStatus;
 use crate::status::home_clock::HomeClock;
 use crate::status::membership_status::MembershipStatus;
@@ -71,6 +72,7 @@ pub struct Actors {
     pub(crate) deciders: Arc<DeciderNotes>,
     pub(crate) verifier: Verifier,
     pub(crate) backups: Backups,
+    pub(crate) archive: Arc<ArchiveHold>,
     pub(crate) transfer: Arc<TransferStatus>,
     pub(crate) observer_slot: ObserverSlot,
     pub(crate) published: watch::Receiver<u64>,

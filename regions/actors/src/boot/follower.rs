@@ -31,6 +31,7 @@ use crate::peers::forwarding::ForwardHandlers;
 use crate::peers::links::Links;
 use crate::recovery::backups::Backups;
 use crate::recovery::verification::Verifier;
+use crate::status::archive_hold::ArchiveHold;
 use crate::status::feed_status::FeedStatus;
 use crate::status::health::RegionHealth;
 use crate::status::membership_status::MembershipStatus;
@@ -87,6 +88,7 @@ pub(crate) fn actors(
             OutageLimit::new(own, &views, 0),
         )),
         feed: Arc::new(FeedStatus::new(&settings)),
+        archive: Arc::new(ArchiveHold::new(&settings)),
         transition_slot: Arc::default(),
         home_clock: links.home_clock(settings.leader.clock_skew_max),
         stranded_rule,
@@ -111,6 +113,7 @@ pub(crate) fn actors(
         started_at_ms: clock::wall_ms(),
         replication_address: settings.listen.replication,
         feed: FeedParts::new(journal.clone(), wiring.feed, &settings),
+        archive: wiring.archive,
         homes: Arc::new(Homes::new(
             Arc::clone(&replicas),
             tables.clone(),

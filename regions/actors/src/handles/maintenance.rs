@@ -3,11 +3,14 @@
 use core::convert::Infallible;
 use core::time::Duration;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use tokio::time::sleep;
 use tombolo_settings::CacheSizes;
+use tombolo_storage::View;
 use tombolo_storage::backup::LastBackups;
-use tombolo_storage::journal::JournalReader;
+use tombolo_storage::backup::archive::ArchivePoint;
+use tombolo_storage::journal::{JournalPosition, JournalReader};
 
 use crate::boot::actors::Actors;
 use crate::leader::{ResizeOverlay, SealForPins, SealForReplay};
@@ -48,6 +51,21 @@ impl<'a> Maintenance<'a> {
             return Err(RegionBackupError::CatchingUp);
         };
         self.0.backups.write(path, view, self.0.tokens.file(), recorded_by).await
+    }
+
+    /// Returns the current view, and the point at which an archive can begin or a piece can end. Returns `None` while
+    /// the region may lack a part of its data.
+    pub fn archive_point(self) -> Option<(Arc<View>, ArchivePoint)> {
+        let view = self.0.data().complete_view().ok()?;
+        let time_ms = self.0.data().clock_ms();
+        let heard = self.0.peers().heard_until_ms(&view, time_ms);
+        let point = ArchivePoint::new(&view, self.0.replica(), time_ms, heard);
+        Some((view, point))
+    }
+
+    /// Keeps the journal from `position` on for the archive, within the journal's limit.
+    pub fn keep_journal_from(self, position: JournalPosition) {
+        self.0.archive.set(position.segment);
     }
 
     /// Changes the times of the latest backups. Blocks until they are durable.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use actix::prelude::*;
 use tombolo_causality::VersionVector;
 use tombolo_protocol::decode_position;
-use tombolo_replication::retention::{Segment, release_before};
+use tombolo_replication::retention::{JournalProgress, Segment, release_before};
 use tombolo_storage::journal::{JournalPosition, JournalReader};
 use tombolo_storage::{DiskSpace, Exhausted};
 
@@ -15,6 +15,7 @@ use crate::host::clock::monotonic_ms;
 use crate::host::watch;
 use crate::leader::{LeaderActor, ReleaseSegments};
 use crate::peers::links::Links;
+use crate::status::archive_hold::ArchiveHold;
 use crate::status::feed_status::FeedStatus;
 use crate::status::transfer_status::TransferStatus;
 
@@ -29,6 +30,7 @@ pub(crate) struct RetentionActor {
     pub(crate) replay_from: watch::Receiver<Option<JournalPosition>>,
     pub(crate) journal_bytes_max: u64,
     pub(crate) feed: Arc<FeedStatus>,
+    pub(crate) archive: Arc<ArchiveHold>,
     pub(crate) disk_space: Arc<DiskSpace>,
     pub(crate) transfer: Arc<TransferStatus>,
 }
@@ -66,14 +68,13 @@ impl RetentionActor {
         };
         let acknowledged: Vec<_> =
             self.links.all().iter().map(|link| link.progress().known.direct().clone()).collect();
-        let before = release_before(
-            &closed,
-            open.number,
-            open.file_bytes,
-            replay_from.segment,
-            &acknowledged,
-            self.journal_bytes_max,
-        );
+        let progress = JournalProgress {
+            materialized: replay_from.segment,
+            archived: self.archive.segment(),
+            acknowledged: &acknowledged,
+        };
+        let before =
+            release_before(&closed, open.number, open.file_bytes, progress, self.journal_bytes_max);
         // In a database, the open segment has no reserved size.
         let open_bytes = open.file_bytes.max(open.end.offset);
         let for_feed = self.feed.allowance().first_kept(now_ms, &closed, open_bytes);

@@ -255,6 +255,18 @@ fn copy(
     if is_intact { Ok(()) } else { Err(RestoreError::Damaged) }
 }
 
+/// Copies the state file to `disk`, and verifies it.
+pub(super) fn copy_state(
+    state: &dyn RestoreSource,
+    manifest: &BackupManifest,
+    disk: &dyn Disk,
+) -> Result<(), RestoreError> {
+    let failed = StorageError::Disk;
+    let file = disk.create(FILE).map_err(failed)?;
+    copy(state, manifest, |chunk, at| file.write_all_at(chunk, at).map_err(failed))?;
+    Ok(file.sync_data().map_err(failed)?)
+}
+
 pub(super) fn install(
     state: &dyn RestoreSource,
     manifest: &BackupManifest,
@@ -264,10 +276,7 @@ pub(super) fn install(
 ) -> Result<(), RestoreError> {
     let failed = StorageError::Disk;
     small_file::replace(&**disk, MARKER, b"").map_err(failed)?;
-    let file = disk.create(FILE).map_err(failed)?;
-    copy(state, manifest, |chunk, at| file.write_all_at(chunk, at).map_err(failed))?;
-    file.sync_data().map_err(failed)?;
-    drop(file);
+    copy_state(state, manifest, &**disk)?;
     disk.sync_dir("").map_err(failed)?;
     create_journal(disk, options, identity.cluster != manifest.cluster)?;
     identity.write(&**disk)?;

@@ -90,6 +90,7 @@ impl Overlay {
             position: Arc::clone(&view.position),
             catalog: Arc::clone(&view.catalog),
             exceptions: Arc::clone(&view.exceptions),
+            journal_end: view.journal_end,
         };
         drop(view);
         let commit = next.commit;
@@ -151,7 +152,7 @@ impl Overlay {
             catalog: (*view.catalog).clone(),
             exceptions: Arc::clone(&view.exceptions),
             joined: joined.clone(),
-            replay_from: Some(self.durable_end),
+            replay_from: Some(view.journal_end),
         });
         let layer = self.rotate_layer();
         self.pending.push_back(PendingLayer { layer, commit, joined, after });

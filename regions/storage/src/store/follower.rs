@@ -140,7 +140,7 @@ impl Follower {
     pub fn read_to_end(&mut self) -> Result<(), StorageError> {
         let from = self.reader.end();
         self.journal.advance(&[u8::MAX])?;
-        for window in read_ahead::windows(&self.reader.clone(), from, &self.views()) {
+        for window in read_ahead::windows(self.reader.clone().frames(from), &self.views()) {
             self.replay.apply_window(window?, None)?;
         }
         Ok(())
@@ -161,7 +161,7 @@ impl Follower {
         let from = self.reader.end();
         let views = self.views();
         self.journal.advance(&renewal.journal_key)?;
-        for window in read_ahead::windows(&self.reader.clone(), from, &views) {
+        for window in read_ahead::windows(self.reader.clone().frames(from), &views) {
             let window = window?;
             self.check_holder()?;
             self.replay.apply_window(window, None)?;

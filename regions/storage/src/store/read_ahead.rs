@@ -7,7 +7,7 @@ use arc_swap::ArcSwap;
 use tombolo_protocol::{ChangeDecoder, JournalFrame, JournalRecord};
 use tombolo_replication::SealedChange;
 
-use crate::journal::{JournalPosition, JournalReader, ReadError, StoredFrame};
+use crate::journal::StoredFrame;
 use crate::log::malformed;
 use crate::{Prefetched, StorageError, View};
 
@@ -21,18 +21,16 @@ pub(super) struct ReadAheadWindow {
     pub(super) prefetched: Prefetched,
 }
 
-/// Iterates over the journal, starting at `from`.
-pub(super) fn windows(
-    reader: &JournalReader,
-    from: JournalPosition,
+/// Gathers `frames` into windows.
+pub(super) fn windows<E: Into<StorageError>>(
+    mut frames: impl Iterator<Item = Result<StoredFrame, E>> + Send,
     views: &ArcSwap<View>,
 ) -> impl Iterator<Item = Result<ReadAheadWindow, StorageError>> + Send {
-    let mut frames = reader.frames(from);
     core::iter::from_fn(move || read_window(&mut frames, views).transpose())
 }
 
-fn read_window(
-    journal: &mut impl Iterator<Item = Result<StoredFrame, ReadError>>,
+fn read_window<E: Into<StorageError>>(
+    journal: &mut impl Iterator<Item = Result<StoredFrame, E>>,
     views: &ArcSwap<View>,
 ) -> Result<Option<ReadAheadWindow>, StorageError> {
     let mut frames = Vec::new();
@@ -40,7 +38,7 @@ fn read_window(
     let mut decoder = ChangeDecoder::default();
     let mut window_bytes = 0;
     while window_bytes < WINDOW_BYTES
-        && let Some(frame) = journal.next().transpose()?
+        && let Some(frame) = journal.next().transpose().map_err(Into::into)?
     {
         for record in JournalFrame::decode(&frame.payload).map_err(malformed)?.records() {
             if let JournalRecord::Change(bytes) = record.map_err(malformed)? {

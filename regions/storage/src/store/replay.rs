@@ -63,21 +63,31 @@ pub(super) struct Replay {
 }
 
 impl Replay {
-    pub(super) fn from_checkpoint(
+    /// Begins at the checkpoint of `state`. `find_start` gives its position in the journal.
+    pub(super) fn open(
         mut state: Box<dyn StateStore>,
+        options: &StoreOptions,
+        find_start: impl FnOnce(&StateCheckpoint) -> Result<JournalPosition, StorageError>,
+    ) -> Result<(Self, Materializer), StorageError> {
+        let checkpoint = state.checkpoint()?;
+        let from = find_start(&checkpoint)?;
+        ledger::index_records(&mut *state, &checkpoint, options.requests)?;
+        let (snapshot, _) = state.snapshot(&checkpoint.catalog)?;
+        let materializer = Materializer::new(state, checkpoint.clone());
+        let replay = Self::new(snapshot, checkpoint, from, (options.overlay, options.requests))?;
+        Ok((replay, materializer))
+    }
+
+    pub(super) fn from_checkpoint(
+        state: Box<dyn StateStore>,
         reader: &JournalReader,
         options: &StoreOptions,
         overflow: OverflowPolicy,
     ) -> Result<(Self, Materializer), StorageError> {
-        let checkpoint = state.checkpoint()?;
-        let from = replay_from(&checkpoint, reader)?;
-        ledger::index_records(&mut *state, &checkpoint, options.requests)?;
-        let (snapshot, _) = state.snapshot(&checkpoint.catalog)?;
-        let mut materializer = Materializer::new(state, checkpoint.clone());
-        let mut replay =
-            Self::new(snapshot, checkpoint, from, (options.overlay, options.requests))?;
+        let (mut replay, mut materializer) =
+            Self::open(state, options, |checkpoint| replay_from(checkpoint, reader))?;
         let views = replay.overlay.views();
-        let windows = read_ahead::windows(reader, from, &views);
+        let windows = read_ahead::windows(reader.frames(replay.overlay.durable_end()), &views);
         read_ahead::for_each(windows, options.has_state_thread, |window| {
             let writer = (overflow == OverflowPolicy::Materialize).then_some(&mut materializer);
             replay.apply_window(window, writer)
@@ -113,12 +123,17 @@ impl Replay {
             self.apply_frame(frame, &mut changes, &prefetched)?;
             let Some(materializer) = &mut materializer else { continue };
             while self.sealed.as_ref().is_some_and(|sealed| sealed.layer.notes().is_empty())
-                && (self.overlay.is_full() || self.overlay.pins_overflow())
+                && self.is_overflowing()
             {
                 self.materialize(materializer)?;
             }
         }
         Ok(())
+    }
+
+    /// Returns true if the overlay needs the memory of a sealed layer.
+    pub(super) fn is_overflowing(&self) -> bool {
+        self.sealed.is_some() && (self.overlay.is_full() || self.overlay.pins_overflow())
     }
 
     /// Applies a frame. `changes` has its decoded changes next.
@@ -212,7 +227,10 @@ impl Replay {
         )
     }
 
-    fn materialize(&mut self, materializer: &mut Materializer) -> Result<(), StorageError> {
+    pub(super) fn materialize(
+        &mut self,
+        materializer: &mut Materializer,
+    ) -> Result<(), StorageError> {
         let Some(sealed) = self.sealed.take() else { return Ok(()) };
         let installed = materializer.materialize(&sealed)?;
         self.materialized = installed.replay_from;

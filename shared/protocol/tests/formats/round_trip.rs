@@ -9,10 +9,10 @@ use tombolo_datatypes::{
 };
 use tombolo_protocol::{
     BatchFrame, JoinedItem, JournalFrame, JournalFrameBuilder, JournalRecord, RowReplicas,
-    StreamStart, change_dot, decode_catalog, decode_change, decode_exceptions, decode_joined_item,
-    decode_position, decode_row, encode_catalog, encode_definition, encode_exceptions,
-    encode_frame, encode_joined_item, encode_position, encode_row, encode_version,
-    row_is_contested, seal,
+    StreamStart, change_dot, change_stamp, decode_catalog, decode_change, decode_exceptions,
+    decode_joined_item, decode_position, decode_row, encode_catalog, encode_definition,
+    encode_exceptions, encode_frame, encode_joined_item, encode_position, encode_row,
+    encode_version, row_is_contested, seal,
 };
 use tombolo_replication::{Catalog, RunningHash, SealedChange, StreamPosition, TableName};
 
@@ -95,6 +95,7 @@ proptest! {
         let sealed = seal(change.clone()).unwrap();
         prop_assert_eq!(&sealed.change, &change);
         prop_assert_eq!(change_dot(&sealed.bytes), Ok(change.dot));
+        prop_assert_eq!(change_stamp(&sealed.bytes), Ok(change.stamp));
         prop_assert_eq!(decode_change(&sealed.bytes), Ok(change));
     }
 

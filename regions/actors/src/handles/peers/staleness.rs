@@ -8,6 +8,7 @@
 //! home unnoticed, except for an `async` table without automatic failover: its home works alone.
 
 use core::time::Duration;
+use std::collections::BTreeMap;
 
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_replication::read_router::ReadRouter;
@@ -47,6 +48,12 @@ impl Peers<'_> {
         let staleness_ms =
             self.against_each(&self.0.data().view()).map(|staleness| staleness.ms).max();
         now_ms.saturating_sub(staleness_ms.unwrap_or(0))
+    }
+
+    /// Returns, for each other member, a time before which `view` has all its writes. It is 0 before its first answer.
+    pub(crate) fn heard_until_ms(self, view: &View, now_ms: u64) -> BTreeMap<RegionId, u64> {
+        let heard = |it: Staleness| Some((it.behind?, now_ms.saturating_sub(it.ms)));
+        self.against_each(view).filter_map(heard).collect()
     }
 
     /// Returns the staleness of `view`, if the request bounds it.

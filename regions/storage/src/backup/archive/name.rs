@@ -1,0 +1,99 @@
+//! A piece is named `changes.NUMBER.CLOSED.EARLIEST`, so that a listing alone tells what an archive can restore.
+//!
+//! Both times are in ms since 1970. A piece without frames has `empty` in place of the second.
+
+use core::fmt;
+
+use super::FILE_PREFIX;
+
+const EMPTY: &str = "empty";
+
+/// The name of a piece.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PieceName {
+    /// The number of pieces with frames before it.
+    pub number: u64,
+    /// The time at which it was closed.
+    pub closed_ms: u64,
+    /// A time that no stamp of its changes precedes, or `None` if it has no frames.
+    pub earliest_ms: Option<u64>,
+}
+
+impl PieceName {
+    /// Returns `None` for a name that no archive gives.
+    pub fn parse(file: &str) -> Option<Self> {
+        let mut parts = file.strip_prefix(FILE_PREFIX)?.split('.');
+        let number = parts.next()?.parse().ok()?;
+        let closed_ms = parts.next()?.parse().ok()?;
+        let earliest_ms = parts.next()?.parse().ok();
+        let name = Self { number, closed_ms, earliest_ms };
+        (name.to_string() == file).then_some(name)
+    }
+
+    /// Returns true if the piece only shows that nothing had happened when it was closed.
+    pub fn is_empty(self) -> bool {
+        self.earliest_ms.is_none()
+    }
+
+    /// Returns the pieces of one folder that form its archive, in order: without replaced ones, and up to the first
+    /// that is missing. The archive reaches the time at which the last was closed.
+    pub fn chain(names: impl IntoIterator<Item = Self>) -> Vec<Self> {
+        let mut names = Vec::from_iter(names);
+        names.sort_unstable_by_key(|name| (name.number, !name.is_empty(), name.closed_ms));
+        let numbers = names.chunk_by(|one, other| one.number == other.number);
+        let mut chain = Vec::new();
+        for (number, name) in (0..).zip(numbers.filter_map(<[Self]>::last)) {
+            if name.number != number {
+                break;
+            }
+            chain.push(*name);
+            if name.is_empty() {
+                break;
+            }
+        }
+        chain
+    }
+}
+
+impl fmt::Display for PieceName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{FILE_PREFIX}{:08}.{}.", self.number, self.closed_ms)?;
+        match self.earliest_ms {
+            Some(earliest_ms) => write!(f, "{earliest_ms}"),
+            None => f.write_str(EMPTY),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn chain(files: &[&str]) -> Vec<u64> {
+        let names = files.iter().map(|file| PieceName::parse(&format!("changes.0000000{file}")));
+        PieceName::chain(names.map(Option::unwrap)).iter().map(|name| name.closed_ms).collect()
+    }
+
+    #[test]
+    fn only_an_archives_own_names_are_pieces() {
+        let name = PieceName { number: 7, closed_ms: 1_790, earliest_ms: Some(1_780) };
+        assert_eq!(PieceName::parse("changes.00000007.1790.1780"), Some(name));
+        for other in [
+            "next",
+            "7.1790.1780",
+            "00000007.1790.1780.bak",
+            "00000007.+1790.empty",
+            "00000007.1790.x",
+        ] {
+            assert_eq!(PieceName::parse(&format!("changes.{other}")), None, "{other}");
+        }
+    }
+
+    #[test]
+    fn an_archive_ends_before_its_first_missing_piece() {
+        assert_eq!(chain(&["1.30.empty", "0.15.empty", "1.20.empty", "0.10.5"]), [10, 30]);
+        assert_eq!(chain(&["0.10.5", "2.30.25"]), [10]);
+        assert_eq!(chain(&["0.10.5", "1.15.empty", "2.30.25"]), [10, 15]);
+        assert_eq!(chain(&["1.20.15"]), [0; 0]);
+    }
+}
