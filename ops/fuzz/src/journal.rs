@@ -1,4 +1,4 @@
-//! Fuzzes stored data: journal segments, their records, the state file's values and the file of tokens.
+//! Fuzzes stored data: journal segments, their records, the state file's values, the file of tokens and archives.
 //!
 //! The threats are bad disks, other programs and other versions. Each file is opened as it is and with
 //! repaired checksums, to reach the code behind them.
@@ -13,6 +13,7 @@ use tombolo_protocol::{
     encode_position, encode_row, encode_void_write, encode_voter_record, row_is_contested,
 };
 use tombolo_simulation::disk::SimulatedDisk;
+use tombolo_storage::backup::archive::{PieceName, PieceReader};
 use tombolo_storage::disk::Disk;
 use tombolo_storage::journal::{
     Journal, JournalOptions, OpenError, SEGMENT_BYTES_MIN, StoredFrame,
@@ -43,6 +44,25 @@ pub fn journal(bytes: &[u8]) {
     payload(relative::expand_frame(bytes).as_deref().unwrap_or(bytes));
     file(bytes);
     file(&with_valid_checksums(bytes));
+    piece(bytes);
+    piece(&zstd::bulk::compress(bytes, 1).expect("any bytes can be compressed"));
+}
+
+/// The name is that of the seed `archive-piece`.
+fn piece(file: &[u8]) {
+    let name = PieceName { number: 7, closed_ms: 120, earliest_ms: Some(110) };
+    let read = PieceReader::open(file, name).and_then(|mut reader| {
+        while reader.next_frame()?.is_some() {}
+        Ok(())
+    });
+    if let Err(error) = read {
+        assert_eq!(
+            error.kind(),
+            std::io::ErrorKind::InvalidData,
+            "a corrupt piece looks like an outage"
+        );
+        check_error(&error);
+    }
 }
 
 fn voter_record(bytes: &[u8]) {
