@@ -15,6 +15,7 @@ mod last_backups;
 mod loading;
 mod manifest;
 mod permissions;
+mod placement;
 mod restoring;
 mod target;
 
@@ -28,6 +29,7 @@ pub use self::last_backups::LastBackups;
 pub use self::loading::load;
 pub use self::manifest::{BackupManifest, ManifestError};
 pub use self::permissions::make_backups_private;
+pub use self::placement::BackupPlacement;
 pub(crate) use self::restoring::is_half_restored;
 pub use self::restoring::{RestoreError, RestoreOptions, restore, restore_disk};
 pub use self::target::{BackupTarget, BackupTargetError, create_space_root};
@@ -39,6 +41,8 @@ use crate::{CollectionCache, StorageError, View};
 
 /// The file that completes a backup.
 pub const MANIFEST_FILE: &str = manifest::FILE;
+/// The file with a backup's list of spaces. Backups of earlier releases lack it.
+pub const PLACEMENT_FILE: &str = placement::FILE;
 /// The file with a backup's data.
 pub const STATE_FILE: &str = FILE;
 /// The file with a backup's tokens. Not every backup has one.

@@ -1,4 +1,4 @@
-//! These bodies answer `/v1/backups`.
+//! These bodies answer `/v1/backups`, and describe the backups in a region's report.
 
 use std::collections::BTreeMap;
 
@@ -23,4 +23,19 @@ pub struct BackupBody {
     /// In a backup of `default`, the other spaces. Each needs a backup of its own.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub omitted_spaces: Vec<String>,
+}
+
+/// Tells whether a region's latest backup has the present list of spaces.
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = BackupPlacement))]
+pub struct BackupPlacementBody {
+    /// The number of changes to the list that the region knows.
+    pub version: u64,
+    /// False if the latest backup lacks one of them, or there is no backup. A restore would then undo it.
+    pub is_backed_up: bool,
+    /// True if the region has a schedule, which then takes an extra backup.
+    pub is_scheduled: bool,
+    /// The time of the latest failed backup, unless one has succeeded since.
+    #[cfg_attr(feature = "openapi", schema(required, format = DateTime))]
+    pub failed_at: Option<String>,
 }

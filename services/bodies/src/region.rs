@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::anomalies::AnomaliesBody;
+use crate::backups::BackupPlacementBody;
 use crate::resolvers::ResolverFailureBody;
 
 /// A region and its progress.
@@ -99,6 +100,8 @@ pub struct RegionBody {
     /// The time of its latest successful backup.
     #[cfg_attr(feature = "openapi", schema(required, format = DateTime))]
     pub last_backup_at: Option<String>,
+    #[cfg_attr(feature = "openapi", schema(value_type = BackupPlacementBody))]
+    pub backup_placement: Option<BackupPlacementBody>,
     #[cfg_attr(feature = "openapi", schema(value_type = ResourcesBody))]
     pub resources: Option<ResourcesBody>,
     #[serde(default)]

@@ -112,6 +112,13 @@ pub(crate) enum CliError {
         unreadable.join(", ")
     )]
     OlderBackup { restored: String, unreadable: Vec<String> },
+    #[error(
+        "{} has an old list of spaces, so nothing was restored; by the backup that {region} took at {taken_at}, {}. \
+         Restore that backup (with --foreign in another region), or pass --old-placement to undo the change",
+        from.display(),
+        changes.join("; ")
+    )]
+    OldPlacement { from: PathBuf, region: String, taken_at: String, changes: Vec<String> },
     /// A server of an import answered with an error.
     #[error("{url} refused {what}: {error}")]
     RedisRefused { url: String, what: String, error: String },
@@ -265,6 +272,7 @@ impl CliError {
             | Self::LeftOut
             | Self::WouldLeaveOut
             | Self::OlderBackup { .. }
+            | Self::OldPlacement { .. }
             | Self::RedisRefused { .. }
             | Self::TableExists { .. }
             | Self::SpaceExists { .. }

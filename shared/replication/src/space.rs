@@ -15,6 +15,7 @@ mod members;
 mod name;
 pub mod placement;
 mod refusal;
+mod residency;
 #[cfg(test)]
 mod tests;
 
@@ -25,6 +26,7 @@ pub use self::goal::{SpaceGoal, WitnessGoal};
 pub use self::members::{MemberFacts, MemberStep};
 pub use self::name::{SpaceId, SpaceName, SpaceNameError};
 pub use self::refusal::SpaceRefusal;
+pub use self::residency::{Residency, SpaceResidency};
 
 /// The spaces of a cluster, without `default`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -5,7 +5,9 @@ use core::time::Duration;
 use std::path::PathBuf;
 
 use tokio::time::sleep;
+use tombolo_replication::space::Residency;
 use tombolo_settings::CacheSizes;
+use tombolo_storage::View;
 use tombolo_storage::backup::LastBackups;
 use tombolo_storage::journal::JournalReader;
 
@@ -47,15 +49,44 @@ impl<'a> Maintenance<'a> {
         let Ok(view) = self.0.data().complete_view() else {
             return Err(RegionBackupError::CatchingUp);
         };
-        self.0.backups.write(path, view, self.0.tokens.file(), recorded_by).await
+        let residency = self.residency_in(&view);
+        self.0.backups.write(path, view, self.0.tokens.file(), residency, recorded_by).await
     }
 
-    /// Changes the times of the latest backups. Blocks until they are durable.
+    /// Returns the list of spaces that a backup would get now.
+    pub fn residency(self) -> Residency {
+        self.residency_in(&self.0.data().view())
+    }
+
+    /// Waits until [`Self::residency`] differs from `seen`.
+    pub async fn await_other_residency(self, seen: &Residency) {
+        let spaces = &self.0.process().spaces;
+        let mut catalogs = self.0.membership.watch_catalog();
+        let mut known = spaces.get();
+        while self.residency() == *seen {
+            tokio::select! {
+                biased;
+                next = spaces.after(&known) => known = next,
+                Ok(()) = catalogs.changed() => {}
+            }
+        }
+    }
+
+    fn residency_in(self, view: &View) -> Residency {
+        let Some(own) = self.0.settings().space else {
+            return Residency::of_default(view.catalog().spaces());
+        };
+        let list = self.0.process().spaces.get().list.clone().unwrap_or_default();
+        let epoch = view.catalog().members().map_or(0, |members| members.epoch());
+        Residency::of_space(&list, own.name, own.id, epoch)
+    }
+
+    /// Changes the outcomes of the latest backups. Blocks until they are durable.
     pub fn record_backup(self, change: impl FnOnce(&mut LastBackups)) {
         self.0.backups.record(change);
     }
 
-    /// Returns the times of the latest successful and failed backups.
+    /// Returns the outcomes of the latest successful and failed backups.
     pub fn last_backups(self) -> LastBackups {
         self.0.backups.last()
     }

@@ -3,7 +3,7 @@
 //! A low-priority thread copies the view that was current when the backup began. It continues if the caller
 //! leaves, and aborts only if the region stops. An incomplete backup is removed, and never has a manifest.
 
-use core::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,12 +12,14 @@ use std::thread;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tombolo_causality::ReplicaId;
 use tombolo_protocol::TokenFile;
+use tombolo_replication::space::Residency;
 use tombolo_storage::backup::{
-    self, BackupManifest, BackupTarget, BackupTargetError, BackupWriteError, LastBackups,
+    self, BackupManifest, BackupPlacement, BackupTarget, BackupTargetError, BackupWriteError,
+    LastBackups,
 };
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{
-    Exhausted, View, in_current_space, lower_thread_priority, token_file, with_causes,
+    Exhausted, StorageError, View, in_current_space, lower_thread_priority, token_file, with_causes,
 };
 
 use crate::host::clock::{instant, wall_ms};
@@ -31,6 +33,8 @@ pub struct CompletedBackup {
     pub path: PathBuf,
     /// The description of its content.
     pub manifest: BackupManifest,
+    /// Its list of spaces.
+    pub residency: Residency,
     /// The time taken to write it.
     pub duration: Duration,
 }
@@ -95,9 +99,8 @@ struct BackupState {
     root: Option<PathBuf>,
     permits: Arc<Semaphore>,
     is_stopping: AtomicBool,
-    succeeded_at_ms: AtomicU64,
-    failed_at_ms: AtomicU64,
-    /// The data directory, which keeps both times. The lock orders the writers of their file.
+    last: Mutex<LastBackups>,
+    /// The data directory, which keeps `last`. This lock orders the writers of its file, so that no reader waits for a sync.
     disk: Mutex<Arc<dyn Disk>>,
 }
 
@@ -119,8 +122,7 @@ impl Backups {
             root,
             permits: Arc::new(Semaphore::new(RUNS_MAX as usize)),
             is_stopping: AtomicBool::new(false),
-            succeeded_at_ms: AtomicU64::new(last.succeeded_at_ms),
-            failed_at_ms: AtomicU64::new(last.failed_at_ms),
+            last: Mutex::new(last),
             disk: Mutex::new(Arc::clone(disk)),
         }))
     }
@@ -143,13 +145,10 @@ impl Backups {
     }
 
     pub(crate) fn last(&self) -> LastBackups {
-        LastBackups {
-            succeeded_at_ms: self.0.succeeded_at_ms.load(Ordering::Relaxed),
-            failed_at_ms: self.0.failed_at_ms.load(Ordering::Relaxed),
-        }
+        self.0.last.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Changes the times of the latest backups. Blocks until they are durable.
+    /// Changes the outcomes of the latest backups. Blocks until they are durable.
     pub(crate) fn record(&self, change: impl FnOnce(&mut LastBackups)) {
         let disk = self.0.disk.lock().unwrap_or_else(PoisonError::into_inner);
         let mut last = self.last();
@@ -157,14 +156,16 @@ impl Backups {
         if let Err(error) = last.write(&**disk) {
             tracing::warn!(%error, "cannot store the times of the last backups; a restart forgets them");
         }
-        self.0.succeeded_at_ms.store(last.succeeded_at_ms, Ordering::Relaxed);
-        self.0.failed_at_ms.store(last.failed_at_ms, Ordering::Relaxed);
+        *self.0.last.lock().unwrap_or_else(PoisonError::into_inner) = last;
     }
 
     fn report(&self, written: &Result<CompletedBackup, RegionBackupError>) {
         match written {
-            Ok(CompletedBackup { path, manifest, duration }) => {
-                self.record(|last| last.succeeded_at_ms = wall_ms());
+            Ok(CompletedBackup { path, manifest, residency, duration }) => {
+                self.record(|last| {
+                    last.succeeded_at_ms = wall_ms();
+                    last.residency = Some(residency.clone());
+                });
                 let bytes = manifest.state_bytes;
                 let items = manifest.items;
                 tracing::info!(path = %path.display(), bytes, items, ?duration, "backup finished");
@@ -184,6 +185,7 @@ impl Backups {
         path: PathBuf,
         view: Arc<View>,
         tokens: TokenFile,
+        residency: Residency,
         recorded_by: RecordedBy,
     ) -> Result<CompletedBackup, RegionBackupError> {
         let permit = self.try_acquire()?;
@@ -194,7 +196,7 @@ impl Backups {
         let backups = self.clone();
         let work = move || {
             lower_thread_priority("backup writer");
-            let written = backups.0.write(path, &view, &tokens);
+            let written = backups.0.write(path, &view, &tokens, residency);
             if recorded_by == RecordedBy::Region {
                 backups.report(&written);
             }
@@ -226,6 +228,7 @@ impl BackupState {
         path: PathBuf,
         view: &View,
         tokens: &TokenFile,
+        residency: Residency,
     ) -> Result<CompletedBackup, RegionBackupError> {
         let Some(root) = &self.root else { return Err(RegionBackupError::NotConfigured) };
         let taken_at_ms = wall_ms();
@@ -241,9 +244,20 @@ impl BackupState {
         })?;
         let should_continue = || !self.is_stopping.load(Ordering::Relaxed);
         let source = (&*self.cluster, self.author, taken_at_ms);
-        let tokens = token_file::write(&disk, tokens).map_err(BackupWriteError::from_storage);
-        match tokens.and_then(|()| backup::back_up(view, &disk, source, &should_continue)) {
-            Ok(manifest) => Ok(CompletedBackup { path, manifest, duration: began.elapsed() }),
+        let placement = BackupPlacement {
+            cluster: self.cluster.clone(),
+            author: self.author,
+            taken_at_ms,
+            residency,
+        };
+        let small_files = token_file::write(&disk, tokens)
+            .and_then(|()| placement.write(&disk).map_err(StorageError::Disk))
+            .map_err(BackupWriteError::from_storage);
+        match small_files.and_then(|()| backup::back_up(view, &disk, source, &should_continue)) {
+            Ok(manifest) => {
+                let residency = placement.residency;
+                Ok(CompletedBackup { path, manifest, residency, duration: began.elapsed() })
+            }
             Err(error) => {
                 target.remove();
                 Err(match error {
@@ -289,11 +303,12 @@ mod tests {
         let path = root.join("daily");
         let held = RealDisk::open(&path).unwrap();
         let backups = Backups::new("tombolo", author(), Some(root), &disk);
-        let refused = backups.0.write(path.clone(), &view, &TokenFile::default());
+        let refused =
+            backups.0.write(path.clone(), &view, &TokenFile::default(), Residency::default());
         assert!(matches!(refused, Err(RegionBackupError::Failed { .. })), "{refused:?}");
         assert!(matches!(RealDisk::open(&path), Err(DiskOpenError::Locked { .. })));
         drop(held);
-        backups.0.write(path, &view, &TokenFile::default()).unwrap();
+        backups.0.write(path, &view, &TokenFile::default(), Residency::default()).unwrap();
     }
 
     #[test]

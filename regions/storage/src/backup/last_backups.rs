@@ -1,8 +1,9 @@
-//! A file in the data directory keeps the times of the latest backups over a restart.
+//! A file in the data directory keeps the outcomes of the latest backups over a restart.
 
 use std::io;
 
 use serde::{Deserialize, Serialize};
+use tombolo_replication::space::Residency;
 
 use crate::disk::Disk;
 use crate::records::small_file;
@@ -10,13 +11,15 @@ use crate::records::small_file;
 const FILE: &str = "last_backups";
 const HEAD: &str = "format = 1\n";
 
-/// The times of a region's latest backups, in ms since 1970.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// The outcomes of a region's latest backups. Times are in ms since 1970.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastBackups {
     /// The latest success, or 0.
     pub succeeded_at_ms: u64,
     /// The latest failure, or 0.
     pub failed_at_ms: u64,
+    /// The list of spaces in the latest success, if it is known.
+    pub residency: Option<Residency>,
 }
 
 impl LastBackups {
@@ -45,11 +48,14 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let disk = RealDisk::open(directory.path()).unwrap();
         assert_eq!(LastBackups::read(&disk).unwrap(), LastBackups::default());
-        let times = LastBackups { succeeded_at_ms: 7, failed_at_ms: 5 };
+        let times = LastBackups { succeeded_at_ms: 7, failed_at_ms: 5, residency: None };
         times.write(&disk).unwrap();
         let golden = b"format = 1\nsucceeded_at_ms = 7\nfailed_at_ms = 5\n";
         assert_eq!(small_file::read(&disk, FILE).unwrap().unwrap(), golden);
         assert_eq!(LastBackups::read(&disk).unwrap(), times);
+        let with_list = LastBackups { residency: Some(Residency::default()), ..times };
+        with_list.write(&disk).unwrap();
+        assert_eq!(LastBackups::read(&disk).unwrap(), with_list);
         small_file::replace(&disk, FILE, b"format = 2\n").unwrap();
         assert!(LastBackups::read(&disk).is_err());
     }

@@ -129,14 +129,20 @@ pub fn restore(
     if !is_empty(to)? {
         return Err(RestoreError::NotEmpty { path: to.to_owned() });
     }
-    let path = from.join(FILE);
-    let state = File::open(&path).at(&path).map_err(RestoreError::Unreadable)?;
-    copy(&state, &manifest, |_, _| Ok(()))?;
+    let state = open_verified(from, &manifest)?;
     let tokens = token_file::read_backup(from).map_err(RestoreError::Tokens)?;
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(to)?);
     install_tokens(tokens, &manifest, &identity, &*disk)?;
     install(&state, &manifest, &identity, &disk, &options.store)?;
     Ok((manifest, identity))
+}
+
+/// Opens the state file of the backup in `from`, and verifies it against the manifest.
+pub(super) fn open_verified(from: &Path, manifest: &BackupManifest) -> Result<File, RestoreError> {
+    let path = from.join(FILE);
+    let state = File::open(&path).at(&path).map_err(RestoreError::Unreadable)?;
+    copy(&state, manifest, |_, _| Ok(()))?;
+    Ok(state)
 }
 
 /// Restores a backup from any disk to any empty disk.

@@ -10,7 +10,7 @@ use std::ffi::OsStr;
 use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
-use super::manifest;
+use super::{manifest, placement};
 use crate::disk::exhausted::is_full;
 use crate::disk::{
     DiskOpenError, LOCK_NAME, RealDisk, SPACE_FOLDERS, create_directory, sync_parent,
@@ -138,12 +138,10 @@ impl BackupTarget {
 
     /// Removes the backup's files and the directories created for it, as far as possible.
     pub fn remove(&self) {
-        let [manifest_next, tokens_next] =
-            [manifest::FILE, token_file::FILE].map(|it| format!("{it}.next"));
-        for name in
-            [manifest::FILE, &manifest_next, state::FILE, token_file::FILE, &tokens_next, LOCK_NAME]
-        {
-            if let Err(error) = fs::remove_file(self.directory.join(name))
+        let replaced = [manifest::FILE, token_file::FILE, placement::FILE];
+        let replaced = replaced.into_iter().flat_map(|it| [it.to_owned(), format!("{it}.next")]);
+        for name in replaced.chain([state::FILE, LOCK_NAME].map(str::to_owned)) {
+            if let Err(error) = fs::remove_file(self.directory.join(&name))
                 && error.kind() != io::ErrorKind::NotFound
             {
                 tracing::warn!(%error, name, "cannot remove a file of an unfinished backup");

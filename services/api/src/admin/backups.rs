@@ -7,9 +7,9 @@ use std::path::PathBuf;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use tombolo_bodies::backups::BackupBody;
+use tombolo_bodies::backups::{BackupBody, BackupPlacementBody};
 use tombolo_datatypes::JsonText;
-use tombolo_region::{CompletedBackup, RecordedBy};
+use tombolo_region::{CompletedBackup, RecordedBy, Region};
 
 use crate::admin::region::vector_object;
 use crate::http::rfc3339;
@@ -27,7 +27,7 @@ pub(crate) struct BackupRequestBody {
 }
 
 fn backup_body(
-    CompletedBackup { path, manifest, duration }: CompletedBackup,
+    CompletedBackup { path, manifest, duration, .. }: CompletedBackup,
     omitted_spaces: Vec<String>,
 ) -> BackupBody {
     BackupBody {
@@ -39,6 +39,19 @@ fn backup_body(
         taken_at: rfc3339::text(manifest.taken_at_ms),
         duration_ms: u64::try_from(duration.as_millis()).unwrap_or(u64::MAX),
         omitted_spaces,
+    }
+}
+
+/// Compares the latest backup with the present list of spaces, for the region's report.
+pub(crate) fn placement_body(region: &Region) -> BackupPlacementBody {
+    let residency = region.maintenance().residency();
+    let last = region.maintenance().last_backups();
+    BackupPlacementBody {
+        version: residency.version,
+        is_backed_up: !residency.outdates(last.residency.as_ref(), region.name()),
+        is_scheduled: !region.settings().backup.interval.is_zero(),
+        failed_at: (last.failed_at_ms > last.succeeded_at_ms)
+            .then(|| rfc3339::text(last.failed_at_ms)),
     }
 }
 

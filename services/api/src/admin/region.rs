@@ -18,7 +18,7 @@ use tombolo_settings::ListenerUrl;
 use tombolo_storage::{NodeRecord, View};
 use tombolo_tls::CertificateExpiry;
 
-use crate::admin::resolvers;
+use crate::admin::{backups, resolvers};
 use crate::http::reply::ResponseHeaders;
 use crate::http::rfc3339;
 use crate::mount::SocketService;
@@ -120,6 +120,7 @@ pub(crate) async fn get(
         spaces: spaces::parts(region, request),
         unused_space_sections: spaces::unused_sections(region, request),
         last_backup_at: (backup_ms > 0).then(|| rfc3339::text(backup_ms)),
+        backup_placement: Some(backups::placement_body(region)),
         resources: Some(resources_body(region, load)),
         feed: feed_body(region),
         security: SecurityBody {

@@ -1,5 +1,5 @@
 //! This check holds each region to its schedule of backups. Without any, one daily backup serves the cluster,
-//! because every region has all data.
+//! because every region has all data. The latest backups must also have the present list of spaces.
 
 use std::time::Duration;
 
@@ -30,6 +30,34 @@ pub(super) fn check(status: &ClusterStatus) -> Vec<Finding> {
         let problem = overdue(&subject, age, uptime, OVERDUE);
         let advice = "Set backup.interval_s in a region; see docs/operating/scheduled-backups.md.";
         risks.extend(problem.map(|problem| Finding::warning(Check::Backups, problem, advice)));
+    }
+    risks.extend(old_placements(status));
+    risks
+}
+
+/// Each region with a schedule is restored from its own backups. Of the others, only the newest backup matters.
+fn old_placements(status: &ClusterStatus) -> Vec<Finding> {
+    let ages =
+        status.current().filter_map(|(report, region)| Some((region.backup_age()?, &report.name)));
+    let newest = ages.min().map(|(_, name)| name);
+    let mut risks = Vec::new();
+    for (report, region) in status.current() {
+        let name = &report.name;
+        let advice = match &region.backup_placement {
+            Some(placement) if placement.is_backed_up => continue,
+            Some(placement) if placement.is_scheduled => {
+                "Its schedule takes an extra backup. If this lasts, its log has the cause; see \
+                 docs/alerts/backup-failed.md."
+            }
+            Some(_) if newest == Some(name) => {
+                "Take a new backup; see docs/operating/back-up-spaces.md."
+            }
+            _ => continue,
+        };
+        let problem = format!(
+            "{name} has no backup with the present list of spaces, so a restore would undo a change"
+        );
+        risks.push(Finding::warning(Check::Backups, problem, advice));
     }
     risks
 }

@@ -14,7 +14,9 @@ use anyhow::ensure;
 use object_store::path::Path as Key;
 use object_store::{GetOptions, ObjectStore as _, ObjectStoreExt as _};
 use tombolo_settings::{Backup, S3Url};
-use tombolo_storage::backup::{BackupManifest, MANIFEST_FILE, STATE_FILE, TOKEN_FILE};
+use tombolo_storage::backup::{
+    BackupManifest, BackupPlacement, MANIFEST_FILE, PLACEMENT_FILE, STATE_FILE, TOKEN_FILE,
+};
 
 use super::client::{S3Client, StopSignal};
 use super::failure::{BucketError, if_found};
@@ -154,9 +156,20 @@ impl Repository for Bucket {
         check_length(manifest, self.state_bytes(folder, RetryTime::Brief)?)
     }
 
+    fn placement(
+        &self,
+        folder: &str,
+        time: RetryTime,
+    ) -> Result<Option<BackupPlacement>, BackupFault> {
+        let Some(text) = self.read(folder, PLACEMENT_FILE, time)? else { return Ok(None) };
+        BackupPlacement::parse(&text).map(Some).map_err(|error| BackupFault::Unreadable {
+            cause: format!("cannot read {}: {error}", self.key(folder, PLACEMENT_FILE)),
+        })
+    }
+
     fn remove(&self, folder: &str) -> anyhow::Result<()> {
         self.abort_recorded(folder)?;
-        for file in [MANIFEST_FILE, UPLOAD_ID, STATE_FILE, TOKEN_FILE] {
+        for file in [MANIFEST_FILE, UPLOAD_ID, STATE_FILE, TOKEN_FILE, PLACEMENT_FILE] {
             let key = self.key(folder, file);
             if_found(self.client.send(
                 &format!("delete {key}"),

@@ -6,7 +6,8 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use tombolo_storage::backup::{
-    BackupManifest, MANIFEST_FILE, ManifestError, RestoreError, STATE_FILE, TOKEN_FILE,
+    BackupManifest, BackupPlacement, MANIFEST_FILE, ManifestError, PLACEMENT_FILE, RestoreError,
+    STATE_FILE, TOKEN_FILE,
 };
 
 use super::RetryTime;
@@ -71,6 +72,13 @@ pub trait Repository {
     /// Reads the manifest of a folder.
     fn manifest(&self, folder: &str, time: RetryTime) -> Result<BackupManifest, BackupFault>;
 
+    /// Reads the placement of a folder, if it has one.
+    fn placement(
+        &self,
+        folder: &str,
+        time: RetryTime,
+    ) -> Result<Option<BackupPlacement>, BackupFault>;
+
     /// Checks that the other files can be read, and the state file's length. Only a restore checks their content.
     fn check_files(&self, folder: &str, manifest: &BackupManifest) -> Result<(), BackupFault>;
 
@@ -127,6 +135,16 @@ impl Repository for LocalRepository<'_> {
         let path = self.0.join(folder).join(STATE_FILE);
         let state = File::open(&path).and_then(|file| file.metadata());
         check_length(manifest, state.map_err(|error| BackupFault::of_file(&path, &error))?.len())
+    }
+
+    fn placement(
+        &self,
+        folder: &str,
+        _: RetryTime,
+    ) -> Result<Option<BackupPlacement>, BackupFault> {
+        let path = self.0.join(folder);
+        BackupPlacement::read(&path)
+            .map_err(|error| BackupFault::of_file(&path.join(PLACEMENT_FILE), &error))
     }
 
     fn remove(&self, folder: &str) -> anyhow::Result<()> {

@@ -1,7 +1,9 @@
-//! The schedule writes a backup when the newest is one interval old, uploads it, and prunes older ones.
+//! The schedule writes a regular backup when the last one is an interval old, and an extra one when the newest backup
+//! has an old list of spaces. It uploads each, and prunes older ones.
 //!
 //! Its only state is the backup directory. Each round does whatever is missing there, so a restart or a
-//! retry repeats no finished step, and a long downtime causes one backup.
+//! retry repeats no finished step, and a long downtime causes one backup. A region that was down
+//! during a change of a space finds the old list there when it returns.
 
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
@@ -13,13 +15,14 @@ use anyhow::Context as _;
 use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::time::{sleep, timeout};
 use tombolo_region::{RecordedBy, Region, RegionBackupError};
+use tombolo_replication::space::Residency;
 use tombolo_settings::Backup;
 use tombolo_settings::Settings;
 use tombolo_storage::backup::{LastBackups, create_space_root};
 use tombolo_storage::{lower_thread_priority, with_causes};
 
 use super::client::StopSignal;
-use super::series::{BackupSeries, ScheduledBackup};
+use super::series::{BackupKind, BackupSeries, ExtraRetention, ScheduledBackup};
 use super::{BackupFault, Bucket, LocalRepository, Repository as _, RetryTime};
 
 /// The pause after a failure. It doubles with each further one.
@@ -28,6 +31,9 @@ const FIRST_RETRY: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_mins(15);
 /// The time that a stop gives an upload to abort itself.
 const ABORT_TIME_MAX: Duration = Duration::from_secs(2);
+/// The time for which a backup waits for the end of a change of a space. A region that is down can delay that end for
+/// ever, so a longer change gets one backup now and one at its end.
+const CHANGE_WAIT: Duration = Duration::from_secs(10);
 
 /// The file in a local backup that marks all its steps as done. It holds the URL of the upload, if any.
 const FINISHED: &str = "finished";
@@ -41,6 +47,15 @@ pub(crate) struct Schedule {
     upload: Arc<Semaphore>,
 }
 
+/// A backup that is complete in the directory.
+struct WrittenBackup {
+    folder: String,
+    kind: BackupKind,
+    taken_at_ms: u64,
+    /// Its list of spaces, if it has a readable one.
+    residency: Option<Residency>,
+}
+
 impl Schedule {
     /// Checks the credentials, without calling the bucket.
     pub(crate) fn new(settings: &Settings) -> anyhow::Result<Self> {
@@ -48,10 +63,16 @@ impl Schedule {
         if let Some(url) = &backup.s3_url {
             Bucket::open(url, backup, log_wait).context("cannot use backup.s3_url")?;
         }
+        let extras = ExtraRetention::UntilSuperseded;
         Ok(Self {
             settings: backup.clone(),
             directory: backup.directory.path().map(Path::to_owned).unwrap_or_default(),
-            series: BackupSeries::new(cluster.id.as_str(), region.name.as_str()),
+            series: BackupSeries::new(
+                cluster.id.as_str(),
+                region.name.as_str(),
+                backup.keep,
+                extras,
+            ),
             upload: Arc::new(Semaphore::new(1)),
         })
     }
@@ -62,11 +83,13 @@ impl Schedule {
             return future::pending().await;
         }
         let mut retry = FIRST_RETRY;
+        let mut residency = Residency::default();
         loop {
+            residency = after_change(region, &residency).await;
             let pause = match self.round(region).await {
-                Ok(newest) => {
+                Ok(regular_at_ms) => {
                     retry = FIRST_RETRY;
-                    time_left(&newest, self.settings.interval, region.data().now_ms())
+                    time_left(regular_at_ms, self.settings.interval, region.data().now_ms())
                         .min(PAUSE_MAX)
                 }
                 Err(error) if error.downcast_ref().is_some_and(RegionBackupError::is_transient) => {
@@ -76,12 +99,16 @@ impl Schedule {
                     let pause = retry;
                     let error = with_causes(&*error);
                     tracing::error!(error, retry_in = ?pause, "scheduled backup failed");
-                    self.record(region, |last| &mut last.failed_at_ms).await;
+                    let now_ms = region.data().now_ms();
+                    self.record(region, move |last| last.failed_at_ms = now_ms).await;
                     retry = next_retry(retry, self.settings.interval);
                     pause
                 }
             };
-            sleep(pause).await;
+            tokio::select! {
+                () = sleep(pause) => {}
+                () = region.maintenance().await_other_residency(&residency) => retry = FIRST_RETRY,
+            }
         }
     }
 
@@ -94,35 +121,72 @@ impl Schedule {
         }
     }
 
-    /// Ensures that a recent backup is finished, and returns it.
-    async fn round(&self, region: &Region) -> anyhow::Result<ScheduledBackup> {
+    /// Ensures that a recent backup with the present list is finished. Returns the time of the last regular one.
+    async fn round(&self, region: &Region) -> anyhow::Result<u64> {
         // A node that regains the lease may still be aborting its last upload.
         let permit = Arc::clone(&self.upload).acquire_owned().await?;
-        let mut backups = self.in_background(Self::sweep).await?;
-        backups.retain(|backup| backup.is_readable);
-        let now_ms = region.data().now_ms();
-        let is_recent = |it: &_| !time_left(it, self.settings.interval, now_ms).is_zero();
-        let newest = if let Some(recent) = backups.into_iter().rfind(is_recent) {
-            recent
-        } else {
-            let folder = self.series.folder_at(now_ms);
-            let written = region
-                .maintenance()
-                .back_up(self.directory.join(&folder), RecordedBy::Caller)
-                .await?;
-            ScheduledBackup { taken_at_ms: written.manifest.taken_at_ms, folder, is_readable: true }
-        };
-        let folder = newest.folder.clone();
+        let (newest, regular_at_ms) = self.ensure_written(region).await?;
+        let WrittenBackup { folder, kind, residency, .. } = newest;
         let (_running, stop) = watch::channel(());
+        let finished = folder.clone();
         let finish = move |schedule: &Self| {
             let _permit = permit;
-            schedule.finish(&folder, stop)
+            schedule.finish(&finished, stop)
         };
         if self.in_background(finish).await? {
-            tracing::info!(folder = newest.folder, "scheduled backup finished");
-            self.record(region, |last| &mut last.succeeded_at_ms).await;
+            match kind {
+                BackupKind::Regular => tracing::info!(folder, "scheduled backup finished"),
+                BackupKind::Extra => tracing::info!(folder, "extra backup finished"),
+            }
+            let now_ms = region.data().now_ms();
+            self.record(region, move |last| {
+                last.succeeded_at_ms = now_ms;
+                last.residency = residency;
+            })
+            .await;
+        } else if region.maintenance().last_backups().residency != residency {
+            // A restore has emptied the data directory, or another node has taken the backup.
+            self.record(region, move |last| last.residency = residency).await;
         }
-        Ok(newest)
+        Ok(regular_at_ms)
+    }
+
+    /// Writes a backup if one is due. Returns the newest backup, and the time of the last regular one.
+    async fn ensure_written(&self, region: &Region) -> anyhow::Result<(WrittenBackup, u64)> {
+        let mut backups = self.in_background(Self::sweep).await?;
+        let now_ms = region.data().now_ms();
+        backups.retain(|backup| backup.is_readable && backup.taken_at_ms <= now_ms);
+        let regular = backups.iter().rfind(|backup| backup.kind == BackupKind::Regular);
+        let is_recent = |at_ms: &u64| !time_left(*at_ms, self.settings.interval, now_ms).is_zero();
+        let regular_at_ms = regular.map(|backup| backup.taken_at_ms).filter(is_recent);
+        let (Some(regular_at_ms), Some(newest)) = (regular_at_ms, backups.pop()) else {
+            let regular = self.write(region, BackupKind::Regular).await?;
+            let taken_at_ms = regular.taken_at_ms;
+            return Ok((regular, taken_at_ms));
+        };
+        let mut newest = self.in_background(move |schedule| Ok(schedule.read(newest))).await?;
+        if region.maintenance().residency().outdates(newest.residency.as_ref(), region.name()) {
+            newest = self.write(region, BackupKind::Extra).await?;
+        }
+        Ok((newest, regular_at_ms))
+    }
+
+    async fn write(&self, region: &Region, kind: BackupKind) -> anyhow::Result<WrittenBackup> {
+        let folder = self.series.folder_at(region.data().now_ms(), kind);
+        let path = self.directory.join(&folder);
+        let written = region.maintenance().back_up(path, RecordedBy::Caller).await?;
+        let taken_at_ms = written.manifest.taken_at_ms;
+        Ok(WrittenBackup { folder, kind, taken_at_ms, residency: Some(written.residency) })
+    }
+
+    fn read(&self, backup: ScheduledBackup) -> WrittenBackup {
+        let ScheduledBackup { folder, kind, taken_at_ms, .. } = backup;
+        let placement = LocalRepository(&self.directory).placement(&folder, RetryTime::Brief);
+        let placement = placement.unwrap_or_else(|error| {
+            tracing::warn!(folder, %error, "cannot read a backup's list of spaces");
+            None
+        });
+        WrittenBackup { folder, kind, taken_at_ms, residency: placement.map(|it| it.residency) }
     }
 
     fn sweep(&self) -> anyhow::Result<Vec<ScheduledBackup>> {
@@ -134,7 +198,7 @@ impl Schedule {
 
     /// Uploads a written backup and prunes the others. Returns false if that was done before.
     fn finish(&self, folder: &str, stop: StopSignal) -> anyhow::Result<bool> {
-        let Backup { s3_url, keep, .. } = &self.settings;
+        let s3_url = &self.settings.s3_url;
         let local = self.directory.join(folder);
         let mark = local.join(FINISHED);
         let destination = s3_url.as_ref().map(ToString::to_string).unwrap_or_default();
@@ -142,7 +206,7 @@ impl Schedule {
             return Ok(false);
         }
         // This comes first, so that an outage of the bucket does not fill the disk.
-        self.series.prune(&LocalRepository(&self.directory), folder, *keep)?;
+        self.series.prune(&LocalRepository(&self.directory), folder)?;
         if let Some(url) = s3_url {
             // Opening it anew picks up rotated credentials.
             let mut bucket = Bucket::open(url, &self.settings, log_wait)?.until(stop);
@@ -153,7 +217,7 @@ impl Schedule {
                 anyhow::bail!("cannot read the backup {folder} back from {url}: {fault}");
             }
             // The backup has arrived, and the next one prunes again.
-            if let Err(error) = self.series.prune(&bucket, folder, *keep) {
+            if let Err(error) = self.series.prune(&bucket, folder) {
                 tracing::warn!(error = with_causes(&*error), "cannot prune the bucket");
             }
         }
@@ -162,11 +226,15 @@ impl Schedule {
         Ok(true)
     }
 
-    /// Sets one of the region's times to now.
-    async fn record(&self, region: &Region, time: fn(&mut LastBackups) -> &mut u64) {
+    /// Stores the outcome of a backup.
+    async fn record(
+        &self,
+        region: &Region,
+        change: impl FnOnce(&mut LastBackups) + Send + 'static,
+    ) {
         let region = region.clone();
         let recorded = self.in_background(move |_| {
-            region.maintenance().record_backup(|last| *time(last) = region.data().now_ms());
+            region.maintenance().record_backup(change);
             Ok(())
         });
         if let Err(error) = recorded.await {
@@ -192,13 +260,27 @@ impl Schedule {
     }
 }
 
+/// Waits up to [`CHANGE_WAIT`] for the end of each change that has begun since `earlier`. Returns the list.
+async fn after_change(region: &Region, earlier: &Residency) -> Residency {
+    let maintenance = region.maintenance();
+    let wait = async {
+        let mut residency = maintenance.residency();
+        while residency.is_changing_since(earlier) {
+            maintenance.await_other_residency(&residency).await;
+            residency = maintenance.residency();
+        }
+        residency
+    };
+    timeout(CHANGE_WAIT, wait).await.unwrap_or_else(|_| maintenance.residency())
+}
+
 fn log_wait(error: &str) {
     tracing::warn!(error, "repeating a request to the bucket");
 }
 
-/// The time until `backup` needs a successor. One from the future delays nothing: the clock was wrong.
-fn time_left(backup: &ScheduledBackup, interval: Duration, now_ms: u64) -> Duration {
-    let age = now_ms.checked_sub(backup.taken_at_ms).map_or(interval, Duration::from_millis);
+/// The time until a regular backup needs a successor. One from the future delays nothing: the clock was wrong.
+fn time_left(taken_at_ms: u64, interval: Duration, now_ms: u64) -> Duration {
+    let age = now_ms.checked_sub(taken_at_ms).map_or(interval, Duration::from_millis);
     interval.saturating_sub(age)
 }
 
@@ -212,9 +294,7 @@ mod tests {
 
     #[test]
     fn a_backup_is_due_after_an_interval_or_a_step_back_of_the_clock() {
-        let backup =
-            ScheduledBackup { taken_at_ms: 5_000, folder: String::new(), is_readable: true };
-        let left = |now_ms| time_left(&backup, Duration::from_secs(10), now_ms).as_secs();
+        let left = |now_ms| time_left(5_000, Duration::from_secs(10), now_ms).as_secs();
         assert_eq!([5_000, 8_000, 15_000, 900_000, 4_000].map(left), [10, 7, 0, 0, 0]);
     }
 

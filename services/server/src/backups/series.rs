@@ -1,5 +1,8 @@
 //! A series is the scheduled backups of one region: `scheduled.CLUSTER.REGION.20300109T120000Z`.
 //!
+//! The interval causes the *regular* ones. An event, such as a change of a space, causes an *extra* one. Its name ends
+//! in `.extra-` and the milliseconds, because several may fall into one second.
+//!
 //! Only folders with such a name are ever removed. Names of clusters and regions have no dots, so series can
 //! share a repository with each other and with manual backups.
 
@@ -10,10 +13,33 @@ use super::{BackupFault, Repository, RetryTime};
 
 /// The form of the time in a name, with zeros for digits.
 const TIME: &str = "00000000T000000Z";
+/// The same for an extra backup.
+const EXTRA_TIME: &str = "00000000T000000Z.extra-000";
+
+/// The cause of a scheduled backup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum BackupKind {
+    /// The interval has passed.
+    Regular,
+    /// An event has outdated the newest backup. It does not count towards `keep`, and moves no regular one.
+    Extra,
+}
+
+/// The rule by which pruning removes an extra backup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ExtraRetention {
+    /// It goes once a newer readable backup exists.
+    UntilSuperseded,
+    /// It stays as long as the regular backup before it.
+    #[cfg_attr(not(test), expect(dead_code, reason = "only an archive of changes needs it"))]
+    LikeRegular,
+}
 
 #[derive(Clone, Debug)]
 pub(super) struct BackupSeries {
     prefix: String,
+    keep: usize,
+    extras: ExtraRetention,
 }
 
 /// A backup of a series, with a valid manifest.
@@ -21,6 +47,7 @@ pub(super) struct BackupSeries {
 pub(super) struct ScheduledBackup {
     pub(super) taken_at_ms: u64,
     pub(super) folder: String,
+    pub(super) kind: BackupKind,
     /// False if one of its other files is missing, cut, archived or forbidden.
     pub(super) is_readable: bool,
 }
@@ -33,6 +60,7 @@ pub struct ScheduledName<'a> {
     /// The region that took it.
     pub region: &'a str,
     time: &'a str,
+    kind: BackupKind,
 }
 
 impl<'a> ScheduledName<'a> {
@@ -42,8 +70,12 @@ impl<'a> ScheduledName<'a> {
         let cluster = parts.next()?;
         let region = parts.next()?;
         let time = folder.strip_prefix(&scheduled_prefix(cluster, region))?;
-        let form = time.chars().map(|c| if c.is_ascii_digit() { '0' } else { c });
-        form.eq(TIME.chars()).then_some(Self { cluster, region, time })
+        let kind = match time.replace(|c: char| c.is_ascii_digit(), "0").as_str() {
+            TIME => BackupKind::Regular,
+            EXTRA_TIME => BackupKind::Extra,
+            _ => return None,
+        };
+        Some(Self { cluster, region, time: &time[..TIME.len()], kind })
     }
 
     /// Returns true if the backup began in an earlier second than `time_ms`.
@@ -58,16 +90,23 @@ fn time_in_name(time_ms: u64) -> String {
 }
 
 impl BackupSeries {
-    pub(super) fn new(cluster: &str, region: &str) -> Self {
-        Self { prefix: scheduled_prefix(cluster, region) }
+    pub(super) fn new(cluster: &str, region: &str, keep: usize, extras: ExtraRetention) -> Self {
+        Self { prefix: scheduled_prefix(cluster, region), keep, extras }
     }
 
-    pub(super) fn folder_at(&self, time_ms: u64) -> String {
-        format!("{}{}", self.prefix, time_in_name(time_ms))
+    pub(super) fn folder_at(&self, time_ms: u64, kind: BackupKind) -> String {
+        let regular = format!("{}{}", self.prefix, time_in_name(time_ms));
+        match kind {
+            BackupKind::Regular => regular,
+            BackupKind::Extra => format!("{regular}.extra-{:03}", time_ms % 1_000),
+        }
     }
 
-    fn owns(&self, folder: &str) -> bool {
-        folder.starts_with(&self.prefix) && ScheduledName::parse(folder).is_some()
+    /// Returns `None` if the series does not own `folder`.
+    fn kind_of(&self, folder: &str) -> Option<BackupKind> {
+        ScheduledName::parse(folder)
+            .filter(|_| folder.starts_with(&self.prefix))
+            .map(|name| name.kind)
     }
 
     /// Removes the interrupted backups, and returns those with a valid manifest, oldest first. None may be running.
@@ -82,8 +121,8 @@ impl BackupSeries {
         };
         let mut backups = Vec::new();
         let mut unfinished = Vec::new();
-        let folders = repository.folders(RetryTime::Brief)?;
-        for folder in folders.into_iter().filter(|folder| self.owns(folder)) {
+        for folder in repository.folders(RetryTime::Brief)? {
+            let Some(kind) = self.kind_of(&folder) else { continue };
             match repository.manifest(&folder, RetryTime::Brief) {
                 Ok(manifest) => {
                     let checked = repository.check_files(&folder, &manifest);
@@ -96,7 +135,7 @@ impl BackupSeries {
                         }
                     }
                     let taken_at_ms = manifest.taken_at_ms;
-                    backups.push(ScheduledBackup { taken_at_ms, folder, is_readable });
+                    backups.push(ScheduledBackup { taken_at_ms, folder, kind, is_readable });
                 }
                 Err(BackupFault::Unfinished) => unfinished.push(folder),
                 // It stays, because it may be archived on purpose, or a newer release may have written it.
@@ -116,38 +155,46 @@ impl BackupSeries {
         Ok(backups)
     }
 
-    /// Keeps the backup `current` and the newest others, `keep` in all. Keeps all unless `current` is readable.
-    pub(super) fn prune(
-        &self,
-        repository: &dyn Repository,
-        current: &str,
-        keep: usize,
-    ) -> anyhow::Result<()> {
+    /// Removes the surplus backups. Keeps all unless `current` is readable.
+    pub(super) fn prune(&self, repository: &dyn Repository, current: &str) -> anyhow::Result<()> {
         let mut backups = self.sweep(repository)?;
         anyhow::ensure!(
             backups.iter().any(|backup| backup.folder == current && backup.is_readable),
             "the backup {current} has disappeared or cannot be read"
         );
-        backups.retain(|backup| backup.folder != current);
-        for folder in surplus(&backups, keep.saturating_sub(1)) {
+        // It is the newest, even if the clock has stepped back.
+        backups.sort_by_key(|backup| backup.folder == current);
+        for folder in self.surplus(&backups) {
             remove(repository, folder);
         }
         Ok(())
     }
-}
 
-/// Returns the backups that have `keep` newer ones. An unreadable one never displaces a readable one.
-fn surplus(oldest_first: &[ScheduledBackup], keep: usize) -> Vec<&str> {
-    let mut surplus = Vec::new();
-    let mut newer_readable = 0;
-    for (newer, backup) in oldest_first.iter().rev().enumerate() {
-        let successors = if backup.is_readable { newer_readable } else { newer };
-        if successors >= keep {
-            surplus.push(backup.folder.as_str());
+    /// Returns the backups that have `keep` newer regular ones, and the superseded extra ones. An unreadable backup
+    /// never displaces a readable one.
+    fn surplus<'a>(&self, oldest_first: &'a [ScheduledBackup]) -> Vec<&'a str> {
+        let mut surplus = Vec::new();
+        let mut newer_regular = 0;
+        let mut newer_readable_regular = 0;
+        let mut has_readable_successor = false;
+        for backup in oldest_first.iter().rev() {
+            let successors =
+                if backup.is_readable { newer_readable_regular } else { newer_regular };
+            let is_surplus = match (backup.kind, self.extras) {
+                (BackupKind::Extra, ExtraRetention::UntilSuperseded) => has_readable_successor,
+                _ => successors >= self.keep,
+            };
+            if is_surplus {
+                surplus.push(backup.folder.as_str());
+            }
+            if backup.kind == BackupKind::Regular {
+                newer_regular += 1;
+                newer_readable_regular += usize::from(backup.is_readable);
+            }
+            has_readable_successor |= backup.is_readable;
         }
-        newer_readable += usize::from(backup.is_readable);
+        surplus
     }
-    surplus
 }
 
 /// A bucket may forbid deletions, which must not stop new backups.
@@ -161,30 +208,54 @@ fn remove(repository: &dyn Repository, folder: &str) {
 mod tests {
     use super::*;
 
+    fn series(cluster: &str, region: &str) -> BackupSeries {
+        BackupSeries::new(cluster, region, 2, ExtraRetention::UntilSuperseded)
+    }
+
+    /// The names give the kinds, and tell which backups are bad.
+    fn surplus(extras: ExtraRetention, names: &[&str]) -> Vec<String> {
+        let backup = |name: &&str| ScheduledBackup {
+            taken_at_ms: 0,
+            folder: (*name).to_owned(),
+            kind: if name.contains("extra") { BackupKind::Extra } else { BackupKind::Regular },
+            is_readable: !name.contains("bad"),
+        };
+        let backups: Vec<_> = names.iter().map(backup).collect();
+        let series = BackupSeries { extras, ..series("shop", "us") };
+        series.surplus(&backups).into_iter().map(str::to_owned).collect()
+    }
+
     #[test]
     fn an_unreadable_backup_displaces_no_readable_one() {
-        let backups =
-            ["good 1", "good 2", "bad 3", "good 4", "bad 5", "bad 6"].map(|name| ScheduledBackup {
-                taken_at_ms: 0,
-                folder: name.to_owned(),
-                is_readable: name.starts_with("good"),
-            });
-        assert_eq!(surplus(&backups, 2), ["bad 3", "good 1"]);
+        let names = ["good 1", "good 2", "bad 3", "good 4", "extra 5", "bad 6", "bad 7"];
+        assert_eq!(surplus(ExtraRetention::UntilSuperseded, &names), ["bad 3", "good 1"]);
+    }
+
+    #[test]
+    fn an_extra_backup_displaces_no_regular_one() {
+        let names = ["1", "extra 2", "3", "extra 4", "5", "extra 6", "extra 7"];
+        let superseded = ["extra 6", "extra 4", "extra 2", "1"];
+        assert_eq!(surplus(ExtraRetention::UntilSuperseded, &names), superseded);
+        assert_eq!(surplus(ExtraRetention::LikeRegular, &names), ["extra 2", "1"]);
     }
 
     #[test]
     fn a_series_owns_only_the_names_that_it_gives() {
-        let series = BackupSeries::new("shop", "us");
-        let own = series.folder_at(86_401_999);
+        let shop = series("shop", "us");
+        let own = shop.folder_at(86_401_099, BackupKind::Regular);
         assert_eq!(own, "scheduled.shop.us.19700102T000001Z");
-        assert!(series.owns(&own));
+        assert_eq!(shop.kind_of(&own), Some(BackupKind::Regular));
+        let extra = shop.folder_at(86_401_099, BackupKind::Extra);
+        assert_eq!(extra, format!("{own}.extra-099"));
+        assert_eq!(shop.kind_of(&extra), Some(BackupKind::Extra));
         for other in [
-            BackupSeries::new("shop", "us-east").folder_at(0),
-            BackupSeries::new("test", "us").folder_at(0),
+            series("shop", "us-east").folder_at(0, BackupKind::Regular),
+            series("test", "us").folder_at(0, BackupKind::Extra),
             format!("{own}.kept"),
+            format!("{extra}.kept"),
             "monday".to_owned(),
         ] {
-            assert!(!series.owns(&other), "{other}");
+            assert_eq!(shop.kind_of(&other), None, "{other}");
         }
     }
 }

@@ -5,7 +5,9 @@
 use std::path::{Path, PathBuf};
 
 use tombolo_settings::Settings;
-use tombolo_storage::backup::{BackupManifest, MANIFEST_FILE, STATE_FILE, TOKEN_FILE};
+use tombolo_storage::backup::{
+    BackupManifest, MANIFEST_FILE, PLACEMENT_FILE, STATE_FILE, TOKEN_FILE,
+};
 use tombolo_storage::disk::CopyOnWriteDisk;
 
 use super::entries;
@@ -43,7 +45,7 @@ fn is_own(backup: &Path, settings: &Settings) -> bool {
 
 /// Removes the manifest last, so that a repetition finds the rest. Another backup within this one stays.
 pub(super) fn remove(backup: &Path) -> anyhow::Result<()> {
-    for file in [STATE_FILE, TOKEN_FILE, MANIFEST_FILE] {
+    for file in [STATE_FILE, TOKEN_FILE, PLACEMENT_FILE, MANIFEST_FILE] {
         super::remove(&backup.join(file))?;
     }
     if !entries(backup)?.iter().any(|path| path.is_dir()) {

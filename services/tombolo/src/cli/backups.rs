@@ -32,9 +32,11 @@ pub(crate) struct BackupsArgs {
 /// A backup holds one space. Restore `default` first, and then each other space with --space and --config.
 ///
 /// Exits with 3 if there is no such backup or table. Exits with 4 if the target is not empty, the backup is
-/// another region's, or the new table exists. It also exits with 4 after a restore that left data out, and names
+/// another region's, its folder has a newer list of spaces with other regions, or the new table
+/// exists. It also exits with 4 after a restore that left data out, and names
 /// that data.
 #[derive(Clone, Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent flags")]
 pub(crate) struct Restore {
     /// The backup: a directory on this machine, or `s3://BUCKET/PREFIX/NAME`.
     #[arg(long, value_name = "DIR|URL")]
@@ -53,6 +55,10 @@ pub(crate) struct Restore {
     /// Accept a backup that was taken from another region or cluster.
     #[arg(long, requires = "config")]
     pub(crate) foreign: bool,
+    /// Accept a backup although a newer one in its folder gives a space other regions. A region that has left the
+    /// space may then get its data again.
+    #[arg(long, conflicts_with = "table")]
+    pub(crate) old_placement: bool,
     /// Restore only this table of the backup, into a running cluster.
     #[arg(long, value_name = "TABLE", requires = "new_name", conflicts_with = "to")]
     pub(crate) table: Option<String>,

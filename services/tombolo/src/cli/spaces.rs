@@ -58,6 +58,7 @@ pub(crate) struct SpaceGoalArgs {
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct SpaceWaitArgs {
     /// Fail if the regions have not finished after this time. The change goes on in any case.
+    /// The wait for the extra scheduled backups also ends then, with a warning.
     #[arg(long, default_value_t = 60, value_name = "SECONDS")]
     pub(crate) timeout_s: u64,
     /// Succeed once the change is agreed, even if some regions have not finished.

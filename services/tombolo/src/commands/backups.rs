@@ -2,6 +2,7 @@
 //! data directory or a table from one.
 
 mod latest;
+mod placement;
 mod source;
 mod spaces;
 mod table;
@@ -97,10 +98,11 @@ pub(super) fn restore(cx: &mut CommandContext<'_>, arguments: &Restore) -> Resul
     let settings = settings.as_ref();
     let target =
         new_name.as_ref().map(|name| TargetTable::check(cx, name, arguments)).transpose()?;
+    let running = latest::RunningCluster::ask(cx, arguments)?;
     let mut restore =
         |from: &Path| restore_from(cx, from.to_owned(), arguments, settings, target.as_ref());
     if arguments.latest {
-        latest::restore(arguments, settings, space, restore)
+        latest::restore(arguments, settings, space, &running, restore)
     } else {
         restore(from)
     }
@@ -116,6 +118,7 @@ fn restore_from(
     let Restore { to, foreign, table, .. } = arguments;
     let download = source::download(&from, settings)?;
     let local = download.as_ref().map_or(&*from, TempDir::path);
+    placement::check(&from, local, arguments, settings)?;
     if let (Some(target), Some(table)) = (target, table) {
         return target.restore(cx, local, table);
     }

@@ -2,6 +2,8 @@
 //!
 //! The regions carry out a change by themselves. The command only watches them, so it is safe to interrupt.
 
+mod backups;
+
 use std::time::{Duration, Instant};
 
 use serde_json::{Map, Value, json};
@@ -118,8 +120,10 @@ fn put(
     let admin = cx.options.admin();
     let call = RestCall::new("PUT", &admin, target(&goal.name)).json(Value::from(body).to_string());
     let reply = with_spinner("waiting for the regions", || cx.client.send(call))?;
+    let began = Instant::now();
     let space = watch(cx, reply.read()?, goal.wait)?;
     let space = space.ok_or_else(|| CliError::SpaceDropped { name: goal.name.clone() })?;
+    backups::wait(cx, Some(&space), goal.wait, began);
     match cx.printer.format {
         OutputFormat::Json => Ok(cx.printer.line(&json!(space).to_string())?),
         OutputFormat::Table => print_rows(cx, &[space]),
@@ -132,7 +136,9 @@ fn drop_space(
     wait: SpaceWaitArgs,
 ) -> Result<(), CliError> {
     let reply = with_spinner("erasing", || send(cx, "DELETE", target(name)))?;
+    let began = Instant::now();
     let left = if reply.body.is_empty() { None } else { watch(cx, reply.read()?, wait)? };
+    backups::wait(cx, None, wait, began);
     let line = match (cx.printer.format, left) {
         (OutputFormat::Json, left) => {
             json!({"name": name, "dropped": true, "erased": left.is_none()}).to_string()

@@ -122,7 +122,9 @@ fn backup_space(region: &Region) -> Option<Resource> {
     let to_come = if settings.backup.interval.is_zero() {
         1
     } else {
-        (settings.backup.keep + 1).saturating_sub(scheduled.len()) as u64
+        // The name of an extra backup has a suffix, and it does not count towards `keep`.
+        let regular = scheduled.iter().filter(|path| path.to_string_lossy().ends_with('Z'));
+        (settings.backup.keep + 1).saturating_sub(regular.count()) as u64
     };
     let needed_bytes = to_come.saturating_mul(newest_bytes.max(own_bytes));
     let resource = Resource::bytes(

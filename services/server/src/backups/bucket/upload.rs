@@ -15,7 +15,7 @@ use object_store::client::{HttpRequestBody, HttpService as _};
 use object_store::multipart::{MultipartStore as _, PartId};
 use object_store::path::Path as Key;
 use object_store::signer::{SignedUrlOptions, Signer as _};
-use tombolo_storage::backup::{MANIFEST_FILE, STATE_FILE, TOKEN_FILE};
+use tombolo_storage::backup::{MANIFEST_FILE, PLACEMENT_FILE, STATE_FILE, TOKEN_FILE};
 use ureq::http::{Method, Request};
 
 use super::progress::UploadProgress;
@@ -41,7 +41,8 @@ impl Bucket {
             return Err(error);
         }
         let tokens = local.join(TOKEN_FILE).try_exists()?.then_some(TOKEN_FILE);
-        for file in tokens.into_iter().chain([MANIFEST_FILE]) {
+        let placement = local.join(PLACEMENT_FILE).try_exists()?.then_some(PLACEMENT_FILE);
+        for file in tokens.into_iter().chain(placement).chain([MANIFEST_FILE]) {
             self.write(folder, file, &fs::read(local.join(file))?)?;
         }
         progress.clear();

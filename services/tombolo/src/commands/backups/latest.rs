@@ -3,6 +3,8 @@
 //! An older backup lacks writes. So it replaces a newer one only if that is known to be unreadable, and the
 //! command then fails after the restore. An outage says nothing about a backup: the command waits, and then fails.
 
+mod running;
+
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -14,6 +16,7 @@ use tombolo_settings::Settings;
 use tombolo_storage::backup::RestoreError;
 use tombolo_storage::with_causes;
 
+pub(super) use self::running::RunningCluster;
 use super::source::{self, note_skipped};
 use super::spaces::is_space;
 use crate::cli::Restore;
@@ -31,9 +34,10 @@ struct LatestSearch<'a> {
     repository: &'a dyn Repository,
     /// The owner that the settings name.
     wanted: Option<String>,
-    /// The start of the owner of each space in the settings' cluster, if the space's id is unknown.
+    /// The start of the owner of each space in the wanted cluster, if the space's id is unknown.
     wanted_prefix: Option<String>,
     space: Option<SpaceName>,
+    running: &'a RunningCluster,
     candidates: BTreeSet<Candidate>,
     /// The owners that may be meant, with those whose backups cannot be read.
     owners: BTreeSet<String>,
@@ -50,10 +54,11 @@ pub(super) fn restore(
     arguments: &Restore,
     settings: Option<&Settings>,
     space: Option<SpaceName>,
+    running: &RunningCluster,
     mut restore_from: impl FnMut(&Path) -> Result<(), CliError>,
 ) -> Result<(), CliError> {
     let repository = source::repository(&arguments.from, settings)?;
-    let mut search = LatestSearch::new(arguments, settings, space, &*repository)?;
+    let mut search = LatestSearch::new(arguments, settings, space, running, &*repository)?;
     // Each of these is newer than all remaining candidates.
     let mut failed = Vec::new();
     while let Some(Candidate { taken_at_ms, folder }) = search.take_newest()? {
@@ -126,6 +131,7 @@ impl<'a> LatestSearch<'a> {
         arguments: &'a Restore,
         settings: Option<&Settings>,
         space: Option<SpaceName>,
+        running: &'a RunningCluster,
         repository: &'a dyn Repository,
     ) -> Result<Self, CliError> {
         // The region may be running during the restore of a table, so the id of a space is unknown.
@@ -133,8 +139,9 @@ impl<'a> LatestSearch<'a> {
         let wanted = settings.filter(|_| is_known && !arguments.foreign).map(|settings| {
             owner(arguments, settings.cluster.id.as_str(), settings.region.name.as_str())
         });
-        let wanted_prefix = settings.filter(|_| !is_known && !arguments.foreign).map(|settings| {
-            let id = settings.cluster.id.as_str();
+        let cluster =
+            settings.map(|settings| settings.cluster.id.as_str()).or(running.id.as_deref());
+        let wanted_prefix = cluster.filter(|_| !is_known && !arguments.foreign).map(|id| {
             format!("cluster \"{}+", id.split_once('+').map_or(id, |(cluster, _)| cluster))
         });
         let mut search = Self {
@@ -143,6 +150,7 @@ impl<'a> LatestSearch<'a> {
             wanted,
             wanted_prefix,
             space,
+            running,
             candidates: BTreeSet::new(),
             owners: BTreeSet::new(),
             unanswered: Vec::new(),
@@ -168,7 +176,7 @@ impl<'a> LatestSearch<'a> {
             Ok(manifest) => {
                 let owner =
                     owner(self.arguments, &manifest.cluster, manifest.author.region.as_str());
-                if self.wants(&owner) {
+                if self.wants(&owner) && !self.is_of_other_space(folder, &manifest.cluster, time)? {
                     let taken_at_ms = manifest.taken_at_ms;
                     self.candidates.insert(Candidate { taken_at_ms, folder: folder.to_owned() });
                     self.owners.insert(owner);
@@ -194,6 +202,35 @@ impl<'a> LatestSearch<'a> {
         self.wanted.as_deref().is_none_or(|wanted| wanted == owner)
             && self.wanted_prefix.as_deref().is_none_or(|prefix| owner.starts_with(prefix))
             && is_space(owner) == self.space.is_some()
+    }
+
+    /// Returns true if a backup of `cluster` is known to hold a space of another name. Fails only for an outage.
+    fn is_of_other_space(
+        &self,
+        folder: &str,
+        cluster: &str,
+        time: RetryTime,
+    ) -> Result<bool, BackupFault> {
+        let (Some(space), Some((_, id))) = (self.space, cluster.split_once('+')) else {
+            return Ok(false);
+        };
+        if self.wanted.is_some() {
+            return Ok(false);
+        }
+        if let Some(name) = self.running.names.get(id) {
+            return Ok(name != space.as_str());
+        }
+        match self.repository.placement(folder, time) {
+            Ok(Some(placement)) => Ok(placement.residency.space != space),
+            Err(outage @ BackupFault::Unavailable { .. }) => Err(outage),
+            // Only the name of a folder `spaces/NAME` is left as a sign.
+            Ok(None) | Err(_) => {
+                let from = &self.arguments.from;
+                let is_named =
+                    from.parent().is_some_and(|it| it.ends_with(Settings::SPACES_FOLDER));
+                Ok(is_named && !from.ends_with(space.as_str()))
+            }
+        }
     }
 
     fn may_be_newest(&self, folder: &str) -> bool {
