@@ -11,12 +11,14 @@ mod client;
 mod connector;
 mod credentials;
 mod failure;
+mod listing;
 mod repository;
 mod retry;
 mod schedule;
 mod series;
 
 pub use self::bucket::{Bucket, DownloadError};
+pub(crate) use self::client::check_endpoints;
 pub use self::repository::{BackupFault, LocalRepository, Repository};
 pub use self::retry::RetryTime;
 pub(crate) use self::schedule::Schedule;

@@ -59,6 +59,7 @@ pub fn run(options: ServeOptions<'_>) -> anyhow::Result<()> {
     }
     let mut settings = source::load_settings(options.config)?;
     logging::start(&settings.log)?;
+    crate::backups::check_endpoints(&settings)?;
     memory::fit(&mut settings, options.config);
     if options.config.is_none() && settings.storage.url.is_none() {
         source::announce_directory(&settings.region.data_dir)?;

@@ -11,13 +11,15 @@ use std::io::{self, Write as _};
 use std::path::Path;
 
 use anyhow::ensure;
+use object_store::list::{PaginatedListOptions, PaginatedListStore as _};
 use object_store::path::Path as Key;
 use object_store::{GetOptions, ObjectStore as _, ObjectStoreExt as _};
 use tombolo_settings::{Backup, S3Url};
 use tombolo_storage::backup::{BackupManifest, MANIFEST_FILE, STATE_FILE, TOKEN_FILE};
 
 use super::client::{S3Client, StopSignal};
-use super::failure::{BucketError, if_found};
+use super::failure::{BucketError, BucketErrorKind, if_found};
+use super::listing::Listing;
 use super::repository::{BackupFault, Repository, check_length};
 use super::retry::RetryTime;
 
@@ -61,14 +63,14 @@ impl From<BucketError> for BackupFault {
 }
 
 impl Bucket {
-    /// Checks the settings, and sends no request. `report_wait` gets a line for each request that is repeated.
+    /// Checks the settings, and sends no request. `report` gets a line for each repeated request and each warning.
     pub fn open(
         url: &S3Url,
         settings: &Backup,
-        report_wait: impl Fn(&str) + 'static,
+        report: impl Fn(&str) + 'static,
     ) -> anyhow::Result<Self> {
         let (bucket, prefix) = url.parts();
-        let client = S3Client::new(bucket, settings, Box::new(report_wait))?;
+        let client = S3Client::new(bucket, settings, Box::new(report))?;
         Ok(Self { client, prefix: Key::parse(prefix)? })
     }
 
@@ -85,8 +87,8 @@ impl Bucket {
     /// Copies the backup at this URL into `local`. A restore verifies the copy.
     /// `progress` gets the bytes that are copied, and their total.
     pub fn download(&self, local: &Path, progress: &dyn Fn(u64, u64)) -> Result<(), DownloadError> {
-        let read = |file| self.read("", file, RetryTime::Long).map_err(BackupFault::from);
-        let text = read(MANIFEST_FILE)?.ok_or(BackupFault::Unfinished)?;
+        let read = |file| self.read_optional("", file, RetryTime::Long).map_err(BackupFault::from);
+        let text = self.manifest_text("", RetryTime::Long)?;
         let manifest = BackupManifest::parse(&text).map_err(BackupFault::from)?;
         // Tokens are optional, so read them first: pruning removes the state file before them.
         if let Some(tokens) = read(TOKEN_FILE)? {
@@ -111,6 +113,66 @@ impl Bucket {
             progress(end, length);
         }
         Ok(fs::write(local.join(MANIFEST_FILE), text)?)
+    }
+
+    /// Lists the folders and files directly below `folder`. It leaves out the keys that no request can name.
+    pub(super) fn list(&self, folder: &str, time: RetryTime) -> Result<Listing, BucketError> {
+        let key = self.key(folder, "");
+        let prefix = (!key.as_ref().is_empty()).then(|| format!("{key}/"));
+        let action =
+            if folder.is_empty() { "list the backups".to_owned() } else { format!("list {key}") };
+        let mut options =
+            PaginatedListOptions { delimiter: Some("/".into()), ..PaginatedListOptions::default() };
+        let mut listing = Listing::default();
+        loop {
+            let page = self.client.send(&action, time, async |attempt| {
+                Ok(attempt.store.list_paginated(prefix.as_deref(), options.clone()).await?)
+            })?;
+            listing.add(prefix.as_deref().unwrap_or_default(), &page.result);
+            options.page_token = page.page_token.filter(|token| !token.is_empty());
+            if options.page_token.is_none() {
+                return Ok(listing);
+            }
+        }
+    }
+
+    /// Reads a small file that not every backup has.
+    ///
+    /// Keys that may not list get the same answer for a missing file and for a forbidden one. The file then counts
+    /// as missing, with a warning.
+    pub(super) fn read_optional(
+        &self,
+        folder: &str,
+        file: &str,
+        time: RetryTime,
+    ) -> Result<Option<Vec<u8>>, BucketError> {
+        let denial = match self.read(folder, file, time) {
+            Err(error) if error.kind == BucketErrorKind::Denied => error,
+            read => return read,
+        };
+        match self.list(folder, time) {
+            Ok(listing) if listing.lacks(file) => Ok(None),
+            Ok(_) => Err(denial),
+            Err(error) if error.concerns_object() => {
+                (self.client.report)(&format!(
+                    "warning: going on without the file `{file}`, which not every backup has; \
+                     keys that may not list cannot tell whether it is missing or forbidden: {denial}"
+                ));
+                Ok(None)
+            }
+            Err(outage) => Err(outage),
+        }
+    }
+
+    /// A forbidden manifest counts as missing only if a listing proves that, because pruning then removes the folder.
+    fn manifest_text(&self, folder: &str, time: RetryTime) -> Result<Vec<u8>, BackupFault> {
+        let is_unlisted = || self.list(folder, time).is_ok_and(|it| it.lacks(MANIFEST_FILE));
+        match self.read(folder, MANIFEST_FILE, time) {
+            Err(error) if error.kind == BucketErrorKind::Denied && is_unlisted() => {
+                Err(BackupFault::Unfinished)
+            }
+            read => read?.ok_or(BackupFault::Unfinished),
+        }
     }
 
     /// Reads a small object, if it exists.
@@ -138,19 +200,15 @@ impl Bucket {
 
 impl Repository for Bucket {
     fn folders(&self, time: RetryTime) -> anyhow::Result<Vec<String>> {
-        let listed = self.client.send("list the backups", time, async |attempt| {
-            Ok(attempt.store.list_with_delimiter(Some(&self.prefix)).await?)
-        })?;
-        Ok(listed.common_prefixes.iter().filter_map(Key::filename).map(str::to_owned).collect())
+        Ok(Vec::from_iter(self.list("", time)?.folders))
     }
 
     fn manifest(&self, folder: &str, time: RetryTime) -> Result<BackupManifest, BackupFault> {
-        let text = self.read(folder, MANIFEST_FILE, time)?.ok_or(BackupFault::Unfinished)?;
-        Ok(BackupManifest::parse(&text)?)
+        Ok(BackupManifest::parse(&self.manifest_text(folder, time)?)?)
     }
 
     fn check_files(&self, folder: &str, manifest: &BackupManifest) -> Result<(), BackupFault> {
-        self.read(folder, TOKEN_FILE, RetryTime::Brief)?;
+        self.read_optional(folder, TOKEN_FILE, RetryTime::Brief)?;
         check_length(manifest, self.state_bytes(folder, RetryTime::Brief)?)
     }
 

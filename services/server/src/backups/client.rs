@@ -4,6 +4,7 @@
 //! anew, with credentials that are read again after a failure, and each wait is reported.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::future;
 use std::sync::Arc;
 use std::time::Instant;
@@ -15,7 +16,7 @@ use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey, AwsCredent
 use object_store::{ClientOptions, PutPayload, RetryConfig, StaticCredentialProvider};
 use tokio::sync::watch;
 use tokio::time::sleep;
-use tombolo_settings::{Backup, S3Endpoint};
+use tombolo_settings::{Backup, S3Endpoint, Settings};
 use tombolo_storage::with_causes;
 use ureq::http::HeaderMap;
 
@@ -43,7 +44,7 @@ pub(super) struct S3Client {
     credentials: RefCell<Option<AwsCredentialProvider>>,
     has_worked: Cell<bool>,
     sends_md5: Cell<bool>,
-    report_wait: Box<dyn Fn(&str)>,
+    pub(super) report: Box<dyn Fn(&str)>,
     pub(super) stop: Option<StopSignal>,
 }
 
@@ -51,12 +52,47 @@ fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
+fn endpoint_of(builder: &AmazonS3Builder) -> anyhow::Result<Option<S3Endpoint>> {
+    let endpoint = [AmazonS3ConfigKey::S3Endpoint, AmazonS3ConfigKey::Endpoint]
+        .iter()
+        .find_map(|key| Some(builder.get_config_value(key)?.parse::<S3Endpoint>()));
+    endpoint.transpose().context("invalid AWS_ENDPOINT_URL")
+}
+
+/// Refuses two buckets at one endpoint if buckets are addressed by host name. The endpoint alone picks the bucket
+/// then, so a space that inherits it would upload to the bucket of `default`.
+pub(crate) fn check_endpoints(settings: &Settings) -> anyhow::Result<()> {
+    let builder = AmazonS3Builder::from_env();
+    let by_host = builder.get_config_value(&AmazonS3ConfigKey::VirtualHostedStyleRequest);
+    let by_host = by_host.unwrap_or_default().to_ascii_lowercase();
+    if !["1", "true", "on", "yes", "y"].contains(&by_host.as_str()) {
+        return Ok(());
+    }
+    let mut buckets = BTreeMap::new();
+    for backup in settings.spaces.values().map(|space| &space.backup).chain([&settings.backup]) {
+        let Some(url) = &backup.s3_url else { continue };
+        let endpoint = match &backup.s3_endpoint {
+            Some(own) => Some(own.clone()),
+            None => endpoint_of(&builder)?,
+        };
+        let Some(endpoint) = endpoint else { continue };
+        let (bucket, _) = url.parts();
+        let first = *buckets.entry(endpoint.to_string()).or_insert(bucket);
+        ensure!(
+            first == bucket,
+            "the buckets {first} and {bucket} have the same endpoint {endpoint}; with \
+             AWS_VIRTUAL_HOSTED_STYLE_REQUEST, set each space's backup.s3_endpoint to its bucket's host"
+        );
+    }
+    Ok(())
+}
+
 impl S3Client {
     /// Combines the settings with the `AWS_*` variables. Sends no request.
     pub(super) fn new(
         bucket: &str,
         settings: &Backup,
-        report_wait: Box<dyn Fn(&str)>,
+        report: Box<dyn Fn(&str)>,
     ) -> anyhow::Result<Self> {
         let mut builder = AmazonS3Builder::from_env()
             .with_bucket_name(bucket)
@@ -71,10 +107,7 @@ impl S3Client {
         if let Some(endpoint) = &settings.s3_endpoint {
             builder = builder.with_config(AmazonS3ConfigKey::S3Endpoint, endpoint.to_string());
         }
-        let endpoint = [AmazonS3ConfigKey::S3Endpoint, AmazonS3ConfigKey::Endpoint]
-            .iter()
-            .find_map(|key| Some(builder.get_config_value(key)?.parse::<S3Endpoint>()));
-        let endpoint = endpoint.transpose().context("invalid AWS_ENDPOINT_URL")?;
+        let endpoint = endpoint_of(&builder)?;
         if let Some(endpoint) = &endpoint {
             // `object_store` panics at a host such as 10.0.0.300.
             url::Url::parse(&endpoint.to_string()).context("invalid S3 endpoint")?;
@@ -93,7 +126,7 @@ impl S3Client {
             credentials: RefCell::new(None),
             has_worked: Cell::new(false),
             sends_md5: Cell::new(builder.get_config_value(&AmazonS3ConfigKey::Checksum).is_none()),
-            report_wait,
+            report,
             stop: None,
             builder,
         };
@@ -192,7 +225,7 @@ impl S3Client {
             let Some(pause) = retries.after(kind, failing_for) else {
                 return Err(kind.because(message));
             };
-            (self.report_wait)(&format!("{message}; retrying in {pause:?}"));
+            (self.report)(&format!("{message}; retrying in {pause:?}"));
             self.credentials.take();
             sleep(pause).await;
         }

@@ -20,6 +20,7 @@ use ureq::http::{Method, Request, Response};
 use ureq::{Agent, AsSendBody, Body};
 
 use super::failure::BucketError;
+use super::listing::without_foreign_keys;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const EXCHANGE_TIME_MAX: Duration = Duration::from_mins(5);
@@ -59,6 +60,8 @@ impl Connector {
     }
 
     fn exchange(&self, request: Request<&[u8]>) -> Result<HttpResponse, ureq::Error> {
+        let query = request.uri().query().unwrap_or_default();
+        let is_listing = query.split('&').any(|pair| pair == "list-type=2");
         let response = match *request.method() {
             Method::PUT | Method::POST => self.run(request),
             _ => self.run(request.map(|_| ())),
@@ -69,6 +72,8 @@ impl Connector {
             let failure = BucketError::of_answer(head.status, &String::from_utf8_lossy(&body));
             body = failure.message.clone().into_bytes();
             self.failure.get_or_init(|| failure);
+        } else if is_listing {
+            body = without_foreign_keys(&String::from_utf8_lossy(&body)).into_bytes();
         }
         Ok(Response::from_parts(head, body.into()))
     }

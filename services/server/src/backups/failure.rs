@@ -21,6 +21,8 @@ pub(super) struct BucketError {
 pub(super) enum BucketErrorKind {
     /// The object or the upload does not exist.
     Missing,
+    /// The keys lack a permission. Keys that may not list get this answer for a missing object too.
+    Denied,
     /// The bucket refuses this request, for example because the object is archived.
     Refused,
     /// The keys, the certificate or the bucket's name are wrong, so no request succeeds.
@@ -73,7 +75,8 @@ impl BucketError {
             ) => BucketErrorKind::Misconfigured,
             // The object's KMS key is missing, and may come back.
             (404, "NotFoundException") => BucketErrorKind::Refused,
-            (404, _) => BucketErrorKind::Missing,
+            (404, _) | (_, "KeyTooLongError") => BucketErrorKind::Missing,
+            (403, "AccessDenied" | "") => BucketErrorKind::Denied,
             _ => BucketErrorKind::Refused,
         };
         let mut message = status.to_string();
@@ -108,13 +111,14 @@ impl BucketError {
     /// Returns true if the cause may be that the store lacks `Content-MD5`.
     pub(super) fn may_refuse_md5(&self) -> bool {
         let message = self.message.to_ascii_lowercase();
-        self.kind == BucketErrorKind::Refused
+        matches!(self.kind, BucketErrorKind::Denied | BucketErrorKind::Refused)
             && (message.contains("md5") || message.contains("501 not implemented"))
     }
 
     /// Returns true if the bucket has answered about this one object. Any other failure says nothing about it.
     pub(super) fn concerns_object(&self) -> bool {
-        matches!(self.kind, BucketErrorKind::Missing | BucketErrorKind::Refused)
+        use BucketErrorKind::{Denied, Missing, Refused};
+        matches!(self.kind, Missing | Denied | Refused)
     }
 }
 
@@ -144,13 +148,15 @@ mod tests {
 
     #[test]
     fn the_code_tells_an_unreadable_object_from_an_outage() {
-        use BucketErrorKind::{Misconfigured, Missing, Refused, Transient};
+        use BucketErrorKind::{Denied, Misconfigured, Missing, Refused, Transient};
         for (status, code, kind) in [
+            (403, "AccessDenied", Denied),
             (403, "InvalidObjectState", Refused),
             (403, "InvalidAccessKeyId", Misconfigured),
             (400, "KMS.DisabledException", Refused),
             (400, "KMS.ThrottlingException", Transient),
             (404, "NoSuchKey", Missing),
+            (400, "KeyTooLongError", Missing),
             (404, "KMS.NotFoundException", Refused),
             (404, "NoSuchBucket", Misconfigured),
             (501, "NotImplemented", Refused),
