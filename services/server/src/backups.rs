@@ -11,6 +11,7 @@ mod client;
 mod connector;
 mod credentials;
 mod failure;
+mod listing;
 mod placements;
 mod repository;
 mod retry;
@@ -18,6 +19,7 @@ mod schedule;
 mod series;
 
 pub use self::bucket::{Bucket, DownloadError};
+pub(crate) use self::client::check_endpoints;
 pub use self::placements::read_placements;
 pub use self::repository::{BackupFault, LocalRepository, Repository};
 pub use self::retry::RetryTime;
