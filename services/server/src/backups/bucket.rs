@@ -22,6 +22,7 @@ use super::failure::{BucketError, BucketErrorKind, if_found};
 use super::listing::Listing;
 use super::repository::{BackupFault, Repository, check_length};
 use super::retry::RetryTime;
+use super::series::ScheduledName;
 
 const PART_BYTES: u64 = 8 << 20;
 
@@ -88,7 +89,8 @@ impl Bucket {
     /// `progress` gets the bytes that are copied, and their total.
     pub fn download(&self, local: &Path, progress: &dyn Fn(u64, u64)) -> Result<(), DownloadError> {
         let read = |file| self.read_optional("", file, RetryTime::Long).map_err(BackupFault::from);
-        let text = self.manifest_text("", RetryTime::Long)?;
+        let text = self.read("", MANIFEST_FILE, RetryTime::Long).map_err(BackupFault::from)?;
+        let text = text.ok_or(BackupFault::Unfinished)?;
         let manifest = BackupManifest::parse(&text).map_err(BackupFault::from)?;
         // Tokens are optional, so read them first: pruning removes the state file before them.
         if let Some(tokens) = read(TOKEN_FILE)? {
@@ -151,7 +153,7 @@ impl Bucket {
             read => return read,
         };
         match self.list(folder, time) {
-            Ok(listing) if listing.lacks(file) => Ok(None),
+            Ok(listing) if listing.has(MANIFEST_FILE) && !listing.has(file) => Ok(None),
             Ok(_) => Err(denial),
             Err(error) if error.concerns_object() => {
                 (self.client.report)(&format!(
@@ -161,17 +163,6 @@ impl Bucket {
                 Ok(None)
             }
             Err(outage) => Err(outage),
-        }
-    }
-
-    /// A forbidden manifest counts as missing only if a listing proves that, because pruning then removes the folder.
-    fn manifest_text(&self, folder: &str, time: RetryTime) -> Result<Vec<u8>, BackupFault> {
-        let is_unlisted = || self.list(folder, time).is_ok_and(|it| it.lacks(MANIFEST_FILE));
-        match self.read(folder, MANIFEST_FILE, time) {
-            Err(error) if error.kind == BucketErrorKind::Denied && is_unlisted() => {
-                Err(BackupFault::Unfinished)
-            }
-            read => read?.ok_or(BackupFault::Unfinished),
         }
     }
 
@@ -204,7 +195,17 @@ impl Repository for Bucket {
     }
 
     fn manifest(&self, folder: &str, time: RetryTime) -> Result<BackupManifest, BackupFault> {
-        Ok(BackupManifest::parse(&self.manifest_text(folder, time)?)?)
+        // Some policies allow a listing, and still deny a missing object. A folder of the schedule never counts as
+        // foreign, because pruning would remove it.
+        let is_foreign = || {
+            ScheduledName::parse(folder).is_none()
+                && self.list(folder, time).is_ok_and(|listing| !listing.has(MANIFEST_FILE))
+        };
+        let text = match self.read(folder, MANIFEST_FILE, time) {
+            Err(error) if error.kind == BucketErrorKind::Denied && is_foreign() => None,
+            read => read?,
+        };
+        Ok(BackupManifest::parse(&text.ok_or(BackupFault::Unfinished)?)?)
     }
 
     fn check_files(&self, folder: &str, manifest: &BackupManifest) -> Result<(), BackupFault> {

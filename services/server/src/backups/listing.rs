@@ -29,10 +29,8 @@ impl Listing {
         self.files.extend(files);
     }
 
-    /// Returns true if the folder exists, and has no such file.
-    pub(super) fn lacks(&self, file: &str) -> bool {
-        let is_empty = self.files.is_empty() && self.folders.is_empty();
-        !is_empty && !self.files.contains_key(file)
+    pub(super) fn has(&self, file: &str) -> bool {
+        self.files.contains_key(file)
     }
 }
 

@@ -10,14 +10,14 @@ use super::faulty_bucket::{ALWAYS, FaultyBucket};
 use super::schedule::{HOUR_S, alone, configured, last, restart_with_interval};
 use crate::support::{CliRun, LocalRegion, eventually};
 
-const URL: &str = "s3://bucket";
+pub(super) const URL: &str = "s3://bucket";
 
 fn set_key(root: &Path, id: &str) {
     let text = format!("[default]\naws_access_key_id={id}\naws_secret_access_key=secret");
     fs::write(root.join("credentials"), text).unwrap();
 }
 
-fn attach_bucket(region: &LocalRegion, root: &Path) -> FaultyBucket {
+pub(super) fn attach_bucket(region: &LocalRegion, root: &Path) -> FaultyBucket {
     let bucket = FaultyBucket::start();
     set_key(root, "first-key");
     region.change_settings(&|settings| {
@@ -50,7 +50,7 @@ fn copy_to(bucket: &FaultyBucket, local: &Path, folder: &str) {
     }
 }
 
-fn restore_latest(region: &LocalRegion, from: &str) -> CliRun {
+pub(super) fn restore_latest(region: &LocalRegion, from: &str) -> CliRun {
     let to = tempfile::tempdir().unwrap();
     configured(
         region,
@@ -69,7 +69,7 @@ fn count_listed(region: &LocalRegion, location: &str) -> usize {
     warned(configured(region, &["backups", location])).json()["backups"].as_array().unwrap().len()
 }
 
-fn wait_until_finished(region: &LocalRegion) {
+pub(super) fn wait_until_finished(region: &LocalRegion) {
     eventually("the backup is finished", || region.log().contains("scheduled backup finished"));
 }
 

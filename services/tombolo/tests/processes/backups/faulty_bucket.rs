@@ -20,6 +20,9 @@ pub(super) enum S3Fault {
 
 pub(super) const ALWAYS: usize = usize::MAX;
 
+/// Small, so that most listings have several pages.
+const PAGE_ENTRIES: usize = 3;
+
 #[derive(Default)]
 pub(super) struct BucketState {
     pub(super) objects: BTreeMap<String, Vec<u8>>,
@@ -28,6 +31,8 @@ pub(super) struct BucketState {
     /// A pattern of requests, their fault, and how many more meet it.
     pub(super) faults: Vec<(String, S3Fault, usize)>,
     pub(super) lacks_md5: bool,
+    /// Whether a missing object gets 403, as it does for keys that may not list.
+    pub(super) denies_missing: bool,
     heads: Vec<String>,
 }
 
@@ -134,7 +139,8 @@ impl BucketState {
         let mut words = head.split(' ');
         let method = words.next().unwrap();
         let url = url::Url::parse(&format!("http://s3{}", words.next().unwrap())).unwrap();
-        let key = url.path().trim_start_matches("/bucket/").to_owned();
+        // The path lacks the bucket if that is addressed by host name.
+        let key = url.path().strip_prefix("/bucket/").unwrap_or(&url.path()[1..]).to_owned();
         let query: BTreeMap<_, _> = url.query_pairs().into_owned().collect();
         let md5 = header(head, "content-md5").filter(|_| head.contains("content-md5;"));
         if self.lacks_md5 && md5.is_some() {
@@ -169,17 +175,47 @@ impl BucketState {
             _ if query.contains_key("uploads") => {
                 return result("UploadId", self.uploads.keys().cloned());
             }
-            _ if query.contains_key("list-type") => {
-                let prefix = |folder| format!("<Prefix>{folder}/</Prefix>");
-                return result("CommonPrefixes", self.folders().into_iter().map(prefix));
-            }
+            _ if query.contains_key("list-type") => return self.list(&query),
             _ => return self.get(&key, header(head, "range")),
         }
         result("ETag", ["1".to_owned()])
     }
 
+    /// Returns one page of the files and folders directly below the query's prefix.
+    fn list(&self, query: &BTreeMap<String, String>) -> Vec<u8> {
+        let prefix = query.get("prefix").map_or("", String::as_str);
+        let entry = |key: &str, bytes: usize| {
+            let rest = key.strip_prefix(prefix)?;
+            let name = rest.split_inclusive('/').next().unwrap_or_default();
+            let key = format!("{prefix}{name}");
+            let key = key.replace('&', "&amp;").replace('<', "&lt;").replace('\u{1}', "&#x1;");
+            Some(if name.ends_with('/') {
+                format!("<CommonPrefixes><Prefix>{key}</Prefix></CommonPrefixes>")
+            } else {
+                let time = "<LastModified>2024-01-01T00:00:00Z</LastModified>";
+                format!("<Contents><Key>{key}</Key><Size>{bytes}</Size>{time}</Contents>")
+            })
+        };
+        let entries = self.objects.iter().filter_map(|(key, object)| entry(key, object.len()));
+        // A token spells the last entry of its page in digits, so deletions meanwhile hide nothing.
+        let token = |entry: &str| {
+            entry.bytes().map(|byte| format!("{byte:03}")).collect::<Vec<_>>().concat()
+        };
+        let after = query.get("continuation-token").cloned().unwrap_or_default();
+        let entries: BTreeSet<_> = entries.filter(|entry| token(entry) > after).collect();
+        let page: Vec<_> = entries.into_iter().take(PAGE_ENTRIES).collect();
+        let next = page.get(PAGE_ENTRIES - 1).map_or_else(String::new, |last| {
+            format!("<NextContinuationToken>{}</NextContinuationToken>", token(last))
+        });
+        answer(200, "", format!("<Result>{}{next}</Result>", page.concat()).as_bytes())
+    }
+
     fn get(&self, key: &str, range: Option<&str>) -> Vec<u8> {
-        let Some(object) = self.objects.get(key) else { return refusal(404, "NoSuchKey") };
+        let object = match self.objects.get(key) {
+            Some(object) => object,
+            None if self.denies_missing => return refusal(403, "AccessDenied"),
+            None => return refusal(404, "NoSuchKey"),
+        };
         let Some(range) = range else { return answer(200, "", object) };
         let (first, last) = range.trim_start_matches("bytes=").split_once('-').unwrap();
         let headers = format!("Content-Range: bytes {first}-{last}/{}\r\n", object.len());
