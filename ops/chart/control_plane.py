@@ -51,6 +51,16 @@ def create_secret(name: str, files: dict[str, str]) -> None:
     call("POST", f"{CORE}/secrets", {"metadata": {"name": name}, "stringData": files})
 
 
+def create_volume(name: str, storage_class: str = "") -> None:
+    spec = {
+        "capacity": {"storage": "50Gi"},
+        "accessModes": ["ReadWriteOnce"],
+        "storageClassName": storage_class,
+        "hostPath": {"path": str(pathlib.Path(name).resolve())},
+    }
+    call("POST", "/api/v1/persistentvolumes", {"metadata": {"name": name}, "spec": spec})
+
+
 def evict(pod: str) -> int:
     """Asks as a drain does, and returns the status."""
     eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}}
@@ -98,7 +108,5 @@ def start() -> None:
         status = {"capacity": {"cpu": cores, "memory": f"{2 * cores}Gi", "pods": 10}}
         call("POST", "/api/v1/nodes", {"metadata": {"name": name, "labels": labels}, "status": status})
     for number in range(VOLUMES):
-        path = pathlib.Path(f"volume-{number}").resolve()
-        spec = {"capacity": {"storage": "50Gi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": str(path)}}
-        call("POST", "/api/v1/persistentvolumes", {"metadata": {"name": path.name}, "spec": spec})
+        create_volume(f"volume-{number}")
     wait_for(f"{CORE}/serviceaccounts/default")

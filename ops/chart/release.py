@@ -2,8 +2,12 @@
 
 import json
 import pathlib
+import re
+import shlex
 import subprocess
 from typing import Any
+
+from upgrade.assertions import Failure
 
 from .control_plane import call, create_secret, pods, run
 from .kubelet import Kubelet, Pod
@@ -27,6 +31,20 @@ class Release:
 
     def upgrade(self, **values: Any) -> None:
         run("helm", "upgrade", self.name, CHART, "--reuse-values", "--values=-", stdin=json.dumps(values))
+
+    def refusal(self, **values: Any) -> str:
+        """Returns the error of an upgrade that must fail."""
+        try:
+            self.upgrade(**values)
+        except Failure as failure:
+            return str(failure)
+        raise Failure(f"the upgrade with {values} has succeeded")
+
+    def upgrade_by_steps(self, **values: Any) -> None:
+        """Runs the commands that the chart's error gives, and repeats the upgrade."""
+        for command in re.findall(r"^ *(kubectl .*)", self.refusal(**values), re.MULTILINE):
+            run(*shlex.split(command))
+        self.upgrade(**values)
 
     def uninstall(self) -> None:
         run("helm", "uninstall", self.name)

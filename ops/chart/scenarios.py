@@ -9,7 +9,16 @@ from typing import Any
 from upgrade import postgres
 from upgrade.assertions import Failure, expect, until
 
-from .control_plane import CORE, call, create_secret, evict, pods, run, spawn
+from .control_plane import (
+    CORE,
+    call,
+    create_secret,
+    create_volume,
+    evict,
+    pods,
+    run,
+    spawn,
+)
 from .kubelet import Kubelet, Pod
 from .release import CHART, Release
 
@@ -64,6 +73,13 @@ def values(_: Kubelet) -> None:
         (render("restore.form=/a"), "form", "StatefulSet"),
         (render("backup.enabled=true"), 'INTERVAL_S", value: "86400"', "BACKUP__KEEP"),
         (render("backup.keep=30"), 'KEEP", value: "30"', "INTERVAL_S"),
+        (render("backup.enabled=true"), "podManagementPolicy: OrderedReady", "ARCHIVE"),
+        (render("podManagementPolicy=Parallel"), "podManagementPolicy: Parallel", "OrderedReady"),
+        (render("backup.archiveIntervalSeconds=10"), 'ARCHIVE_INTERVAL_S", value: "10"', "BACKUP__KEEP"),
+        (render("backup.archiveIntervalSeconds=0"), 'ARCHIVE_INTERVAL_S", value: "0"', "BACKUP__KEEP"),
+        (render("restore.from=/a,restore.all=true"), "--all", "--old-placement"),
+        (render("restore.from=/a,restore.all=true,restore.space=eu"), "--space", "--all"),
+        (render("restore.from=/a,restore.oldPlacement=true"), "--old-placement", "--all"),
         (render("storage.directory=backups"), "directory", "StatefulSet"),
     ]:
         if present not in text or absent in text:
@@ -141,7 +157,7 @@ def files(kubelet: Kubelet) -> None:
     create_secret("s3", {"keys": "[default]\naws_access_key_id=id\naws_secret_access_key=key"})
     region.install(
         backup=BUCKET | {"enabled": True},
-        restore={"from": BUCKET["s3Url"], "latest": True},
+        restore={"from": BUCKET["s3Url"], "latest": True, "all": True},
         extraSecrets=["s3"],
         env={"TOMBOLO__BACKUP__S3_CREDENTIALS_FILE": "/etc/tombolo-secrets/s3/keys"},
     )
@@ -151,6 +167,57 @@ def files(kubelet: Kubelet) -> None:
     expect("the eviction of a single pod", evict("one-0"), 201)
     region.uninstall()
     expect("the volume's deletion", call("GET", f"{claims}/data-one-0")["metadata"].get("deletionTimestamp"), None)
+
+
+def break_and_mend(region: Release) -> None:
+    """The probe of the first upgrade asks a port on which nothing listens."""
+    former = region.kubelet.newest(region.name)
+    region.upgrade(ports={"admin": 7499})
+    region.kubelet.until("the broken pod runs", lambda: region.kubelet.newest(region.name) is not former)
+    region.upgrade(ports={"admin": 7402})
+
+
+def unready_pod(kubelet: Kubelet) -> None:
+    run(kubelet.binary, "init", "new=new.example", "--dir=unready-new")
+    region = Release(kubelet, "unready-new/new")
+    region.install(stopPauseSeconds=0)
+    region.wait_ready()
+    break_and_mend(region)
+    region.wait_ready()
+    region.uninstall()
+
+    run(kubelet.binary, "init", "old=old.example", "--dir=unready-old")
+    region = Release(kubelet, "unready-old/old")
+    region.install(old_chart(), stopPauseSeconds=0)
+    region.wait_ready()
+    region.write(1)
+    break_and_mend(region)
+    region.upgrade_by_steps(podManagementPolicy="Parallel")
+    region.wait_ready()
+    expect("the item", region.read(), 1)
+    region.uninstall()
+
+
+def larger_volume(kubelet: Kubelet) -> None:
+    growing = {"metadata": {"name": "growing"}, "provisioner": "example.com/own", "allowVolumeExpansion": True}
+    call("POST", "/apis/storage.k8s.io/v1/storageclasses", growing)
+    create_volume("volume-growing", "growing")
+    run(kubelet.binary, "init", "grow=grow.example", "--dir=larger")
+    region = Release(kubelet, "larger/grow")
+    region.install(storage={"className": "growing", "size": "1024Mi"}, stopPauseSeconds=0)
+    region.wait_ready()
+    pod = pods()["grow-0"]["metadata"]["uid"]
+    # Kubernetes has stored this size as 1Gi.
+    region.upgrade()
+    for storage, error in [({"size": "1G"}, "cannot shrink"), ({"className": "other"}, "cannot change its class")]:
+        expect(f"the error says {error!r}", error in region.refusal(storage=storage), True)
+    region.upgrade_by_steps(storage={"size": "0.5Ti"})
+    region.upgrade()
+    region.wait_ready()
+    claim = call("GET", f"{CORE}/persistentvolumeclaims/data-grow-0")
+    expect("the claim's size", claim["spec"]["resources"]["requests"]["storage"], "512Gi")
+    expect("the pod", pods()["grow-0"]["metadata"]["uid"], pod)
+    region.uninstall()
 
 
 def issue(names: str, key_command: str) -> dict[str, str]:
@@ -243,4 +310,4 @@ def database(kubelet: Kubelet) -> None:
     region.uninstall()
 
 
-ALL = [values, files, certificates, database]
+ALL = [values, files, unready_pod, larger_volume, certificates, database]

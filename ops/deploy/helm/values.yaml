@@ -47,9 +47,13 @@ podDisruptionBudget:
   enabled: true
 # A pod serves on for this long before it stops, while the Services drop it. It needs Kubernetes 1.30.
 stopPauseSeconds: 5
+# With Parallel, an upgrade also replaces a pod that is not ready. By default a new StatefulSet gets it, and an existing
+# one keeps its policy. Set it if you use `helm template` or Argo CD, which cannot tell the two apart.
+podManagementPolicy: ""
 
 # The volume holds the data and the backups. Uninstalling keeps it.
 storage:
+  # To grow the volume, raise this. The upgrade then prints the steps.
   size: 50Gi
   # The default is the cluster's default class.
   className: ""
@@ -62,6 +66,8 @@ backup:
   enabled: false
   # intervalSeconds: 86400
   # keep: 7
+  # Archive the changes at this interval, for a restore to a time. 0 turns that off.
+  # archiveIntervalSeconds: 10
   # Also upload them to s3://BUCKET/PREFIX.
   s3Url: ""
   s3Endpoint: ""
@@ -75,10 +81,14 @@ restore:
   from: ""
   # Take the newest backup in the folder `from`.
   latest: false
-  # Restore this space instead of `default`, which must be there already.
+  # Restore every space of the region, and not only `default`.
+  all: false
+  # Restore only this space, whatever `all` says. `default` must be there already.
   space: ""
   # Accept a backup of another region or cluster.
   foreign: false
+  # Accept a backup from before the regions of a space changed. Its data may return to a region that has left it.
+  oldPlacement: false
   # With a database, the number of the pod whose volume has the backup.
   node: 0
 

@@ -102,6 +102,9 @@ TOMBOLO__BACKUP__INTERVAL_S: {{ .intervalSeconds | default 86400 | int | quote }
 {{- with .keep }}
 TOMBOLO__BACKUP__KEEP: {{ . | int | quote }}
 {{- end }}
+{{- if not (kindIs "invalid" .archiveIntervalSeconds) }}
+TOMBOLO__BACKUP__ARCHIVE_INTERVAL_S: {{ .archiveIntervalSeconds | int | quote }}
+{{- end }}
 TOMBOLO__BACKUP__S3_URL: {{ toJson .s3Url }}
 TOMBOLO__BACKUP__S3_ENDPOINT: {{ toJson .s3Endpoint }}
 TOMBOLO__BACKUP__S3_REGION: {{ toJson .s3Region }}

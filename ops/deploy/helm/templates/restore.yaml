@@ -33,12 +33,17 @@ spec:
         {{- if .Values.restore.latest }}
         - --latest
         {{- end }}
-        {{- with .Values.restore.space }}
+        {{- if .Values.restore.space }}
         - --space
-        - {{ quote . }}
+        - {{ quote .Values.restore.space }}
+        {{- else if .Values.restore.all }}
+        - --all
         {{- end }}
         {{- if .Values.restore.foreign }}
         - --foreign
+        {{- end }}
+        {{- if .Values.restore.oldPlacement }}
+        - --old-placement
         {{- end }}
   volumes:
     {{- include "tombolo.volumes" . | nindent 4 }}

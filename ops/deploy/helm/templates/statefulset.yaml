@@ -1,3 +1,4 @@
+{{- include "tombolo.checkImmutable" . }}
 {{- $pause := include "tombolo.stopPauseSeconds" . | int -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -6,10 +7,7 @@ metadata:
   labels: {{- include "tombolo.labels" . | nindent 4 }}
 spec:
   replicas: {{ if (.Values.restore).from }}0{{ else }}{{ include "tombolo.nodes" . }}{{ end }}
-  {{- if .Values.database.urlSecret }}
-  # A node must be able to start while another one is not ready.
-  podManagementPolicy: Parallel
-  {{- end }}
+  podManagementPolicy: {{ include "tombolo.podManagementPolicy" . }}
   serviceName: {{ .Release.Name }}-replication
   selector:
     matchLabels: {{- include "tombolo.selector" . | nindent 6 }}
