@@ -29,7 +29,9 @@ pub use self::loading::load;
 pub use self::manifest::{BackupManifest, ManifestError};
 pub use self::permissions::make_backups_private;
 pub(crate) use self::restoring::is_half_restored;
-pub use self::restoring::{RestoreError, RestoreOptions, restore, restore_disk};
+pub use self::restoring::{
+    RestoreError, RestoreOptions, check_vacant, restore, restore_disk, verify,
+};
 pub use self::target::{BackupTarget, BackupTargetError, create_space_root};
 use crate::disk::Disk;
 use crate::layer::weight;

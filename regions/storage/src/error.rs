@@ -53,9 +53,7 @@ pub enum StorageError {
         what: &'static str,
     },
     /// A restore into this directory did not finish.
-    #[error(
-        "the data directory holds an unfinished restore; empty it and restore the backup again, but keep any folder `spaces`"
-    )]
+    #[error("the data directory holds an unfinished restore; run `tombolo restore` again")]
     HalfRestored,
     /// The directory belongs to another region or another cluster.
     #[error("the data directory belongs to {found}, not to {expected}")]
@@ -264,8 +262,7 @@ mod tests {
         let full = StorageError::Disk(io::Error::other("no space left on device"));
         assert_eq!(
             with_causes(&RestoreError::from(full)),
-            "cannot write the data directory; empty it before you retry, but keep any folder `spaces`: \
-             disk error: no space left on device"
+            "cannot write the data directory: disk error: no space left on device"
         );
     }
 }

@@ -186,6 +186,17 @@ impl Space {
         self.copies.iter().copied().find(|copy| copy.region == region)
     }
 
+    /// Returns true if `region` runs a copy.
+    pub fn is_run_by(&self, region: RegionId) -> bool {
+        self.copy(region).is_some_and(|copy| copy.state.runs())
+    }
+
+    /// Returns this space with `region` as its only member. A member never begins without data, as a founder may.
+    pub(crate) fn alone_in(&self, region: RegionId, since: u64) -> Self {
+        let copies = vec![SpaceCopy { region, state: CopyState::Member, since }];
+        Self { founders: vec![region], copies, witness: None, ..self.clone() }
+    }
+
     /// Returns the regions that take the requests of applications.
     pub fn serving(&self) -> impl Iterator<Item = RegionId> {
         self.copies.iter().filter(|copy| copy.state.serves()).map(|copy| copy.region)

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use tokio::time::timeout;
+use tombolo_replication::space::SpaceId;
 use tombolo_settings::Settings;
 use tombolo_storage::backup::{self, BackupManifest, RestoreError, RestoreOptions};
 use tombolo_storage::database::Database;
@@ -27,16 +28,27 @@ pub enum RegionRestoreError {
     Start(#[from] StartError),
 }
 
+/// The treatment of a backup of another region or cluster.
+#[derive(Clone, Copy, Debug)]
+pub enum ForeignBackup<'a> {
+    /// The restore fails.
+    Refuse,
+    /// It is restored.
+    Accept {
+        /// The spaces that stay listed in another cluster. Each begins in the restored region alone.
+        spaces: &'a [SpaceId],
+    },
+}
+
 /// Restores the backup in `from` to the empty or missing directory `to`, under a new incarnation. Blocks
 /// until it is durable.
 ///
-/// The directory belongs to the region of `settings`, or else to the backup's. The flag allows a backup of
-/// another region or cluster.
+/// The directory belongs to the region of `settings`, or else to the backup's.
 pub fn restore(
     from: &Path,
     to: &Path,
     settings: Option<&Settings>,
-    allows_foreign: bool,
+    foreign: ForeignBackup<'_>,
 ) -> Result<(BackupManifest, Identity), RegionRestoreError> {
     let region = settings.map(|settings| {
         let Settings { cluster, region, .. } = settings;
@@ -45,7 +57,12 @@ pub fn restore(
     let manifest = BackupManifest::read(from)?;
     let by_default = Settings::for_region(manifest.author.region, to);
     let store = store_options(settings.unwrap_or(&by_default))?;
-    let options = RestoreOptions { region, allows_foreign, incarnation: new_incarnation()?, store };
+    let (allows_foreign, spaces) = match foreign {
+        ForeignBackup::Refuse => (false, Vec::new()),
+        ForeignBackup::Accept { spaces } => (true, spaces.to_vec()),
+    };
+    let incarnation = new_incarnation()?;
+    let options = RestoreOptions { region, allows_foreign, spaces, incarnation, store };
     Ok(backup::restore(from, to, &options)?)
 }
 
@@ -56,14 +73,13 @@ pub async fn restore_to_database(
     scratch: &Path,
     database: Arc<dyn Database>,
     settings: &Settings,
-    allows_foreign: bool,
+    foreign: ForeignBackup<'_>,
 ) -> Result<(BackupManifest, Identity), RegionRestoreError> {
     // Fail before the long work if the database is out of reach.
     database.lease().map_err(|error| StartError::from(StorageError::from(error)))?;
     let open =
         |name| Ok::<Arc<dyn Disk>, RestoreError>(Arc::new(RealDisk::open(scratch.join(name))?));
-    let (manifest, identity) =
-        restore(from, &scratch.join("region"), Some(settings), allows_foreign)?;
+    let (manifest, identity) = restore(from, &scratch.join("region"), Some(settings), foreign)?;
     let restored = open("region")?;
     let options = store_options(settings)?;
     let node = Node::new(database, open("node")?, settings)?;
@@ -86,7 +102,7 @@ pub fn open_backup(from: &Path, scratch: &Path) -> Result<Store, RegionRestoreEr
     let mut settings = Settings::for_region(BackupManifest::read(from)?.author.region, scratch);
     // The copy takes no writes, so it needs only the smallest journal.
     settings.journal.segment_bytes = 128 << 10;
-    restore(from, scratch, Some(&settings), true)?;
+    restore(from, scratch, Some(&settings), ForeignBackup::Accept { spaces: &[] })?;
     let options = store_options(&settings)?;
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(scratch).map_err(RestoreError::from)?);
     Ok(Store::open(&disk, OpenMode::Existing, &options).map_err(RestoreError::from)?)

@@ -45,6 +45,7 @@ impl World {
         let options = RestoreOptions {
             region: Some((CLUSTER.to_owned(), restored.name)),
             allows_foreign: false,
+            spaces: Vec::new(),
             incarnation: Incarnation(env.random.next_u64()),
             store: store_options(env),
         };

@@ -6,7 +6,7 @@
 //!
 //! The whole backup is verified against its manifest before the first write. A marker keeps regions from
 //! starting on the directory, so a crash cannot leave a partial restore that passes for a complete one. The
-//! marker is removed once the store opens and matches the manifest exactly.
+//! marker is removed once the store opens and matches the manifest exactly. A second restore replaces a marked one.
 //!
 //! The region continues under a new incarnation. Peers may hold writes that the old incarnation made after
 //! the backup; the region pulls them back like any other stream.
@@ -19,11 +19,15 @@ use std::sync::Arc;
 
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_protocol::{TokenFile, encode_position};
+use tombolo_replication::Catalog;
+use tombolo_replication::space::SpaceId;
 
 use super::manifest::{self, BackupManifest, ManifestError};
-use crate::disk::{AtPath as _, Disk, DiskFile, DiskOpenError, LOCK_NAME, RealDisk, SPACE_FOLDERS};
-use crate::journal::{Journal, OpenError};
-use crate::records::{small_file, token_file};
+use crate::disk::{
+    AtPath as _, CopyOnWriteDisk, Disk, DiskFile, DiskOpenError, LOCK_NAME, RealDisk, SPACE_FOLDERS,
+};
+use crate::journal::{Journal, OpenError, segment};
+use crate::records::{identity, small_file, token_file};
 use crate::state::{FILE, OpenMode, StateDatabase};
 use crate::{Identity, StorageError, Store, StoreOptions};
 
@@ -40,6 +44,8 @@ pub struct RestoreOptions {
     pub region: Option<(String, RegionId)>,
     /// True if the backup may come from another region or cluster.
     pub allows_foreign: bool,
+    /// The spaces that stay listed in another cluster. Each begins in this region alone.
+    pub spaces: Vec<SpaceId>,
     /// The new incarnation.
     pub incarnation: Incarnation,
     /// The options for opening the restored store.
@@ -93,9 +99,7 @@ pub enum RestoreError {
     #[error(transparent)]
     Directory(#[from] DiskOpenError),
     /// The data directory could not be written; it is marked as half restored.
-    #[error(
-        "cannot write the data directory; empty it before you retry, but keep any folder `spaces`: {0}"
-    )]
+    #[error("cannot write the data directory: {0}")]
     Storage(#[from] StorageError),
     /// The restored store opens, but its content does not match the manifest.
     #[error("the restored data does not match the backup's manifest")]
@@ -111,13 +115,55 @@ impl BackupManifest {
         file.take(MANIFEST_BYTES_MAX).read_to_end(&mut text).map_err(no_backup)?;
         Ok(Self::parse(&text)?)
     }
+
+    /// Checks that `region` of `cluster` took this backup.
+    pub fn check_owner(&self, cluster: &str, region: RegionId) -> Result<(), RestoreError> {
+        if self.cluster == cluster && self.author.region == region {
+            return Ok(());
+        }
+        Err(RestoreError::Foreign {
+            found: format!("{} of cluster {}", self.author.region, self.cluster),
+            expected: format!("{region} of cluster {cluster}"),
+        })
+    }
 }
 
 pub(crate) fn is_half_restored(disk: &dyn Disk) -> io::Result<bool> {
     disk.exists(MARKER)
 }
 
-/// Restores the backup in `from` into `to`, which must be empty or missing; durable at return. Blocks, and
+/// Verifies the backup in `from`, and returns its manifest and its catalog. Blocks, and writes nothing.
+pub fn verify(from: &Path) -> Result<(BackupManifest, Catalog), RestoreError> {
+    let manifest = BackupManifest::read(from)?;
+    open_verified(from, &manifest)?;
+    let disk = CopyOnWriteDisk::unlocked(from);
+    let state = StateDatabase::open(&disk, OpenMode::Existing, (super::CACHE_BYTES, false));
+    let checkpoint = state.and_then(|state| state.checkpoint());
+    let checkpoint =
+        checkpoint.map_err(|error| RestoreError::Unreadable(io::Error::other(error)))?;
+    Ok((manifest, checkpoint.catalog))
+}
+
+fn open_verified(
+    from: &Path,
+    manifest: &BackupManifest,
+) -> Result<(File, TokenFile), RestoreError> {
+    let path = from.join(FILE);
+    let state = File::open(&path).at(&path).map_err(RestoreError::Unreadable)?;
+    copy(&state, manifest, |_, _| Ok(()))?;
+    Ok((state, token_file::read_backup(from).map_err(RestoreError::Tokens)?))
+}
+
+/// Checks that the directory `to` is missing, is empty, or holds an unfinished restore.
+pub fn check_vacant(to: &Path) -> Result<(), RestoreError> {
+    if is_empty(to)? || to.join(MARKER).exists() {
+        Ok(())
+    } else {
+        Err(RestoreError::NotEmpty { path: to.to_owned() })
+    }
+}
+
+/// Restores the backup in `from` into `to`, which must be [vacant](check_vacant); durable at return. Blocks, and
 /// reads the backup twice.
 pub fn restore(
     from: &Path,
@@ -126,17 +172,28 @@ pub fn restore(
 ) -> Result<(BackupManifest, Identity), RestoreError> {
     let manifest = BackupManifest::read(from)?;
     let identity = identity(&manifest, options)?;
-    if !is_empty(to)? {
-        return Err(RestoreError::NotEmpty { path: to.to_owned() });
-    }
-    let path = from.join(FILE);
-    let state = File::open(&path).at(&path).map_err(RestoreError::Unreadable)?;
-    copy(&state, &manifest, |_, _| Ok(()))?;
-    let tokens = token_file::read_backup(from).map_err(RestoreError::Tokens)?;
+    check_vacant(to)?;
+    let (state, tokens) = open_verified(from, &manifest)?;
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(to)?);
+    // Another process may have filled the directory before this one got its lock.
+    check_vacant(to)?;
+    mark_and_clear(to, &*disk).map_err(StorageError::Disk)?;
     install_tokens(tokens, &manifest, &identity, &*disk)?;
-    install(&state, &manifest, &identity, &disk, &options.store)?;
+    install(&state, &manifest, &identity, &disk, options)?;
     Ok((manifest, identity))
+}
+
+/// Marks the directory, and removes the files of an unfinished restore.
+fn mark_and_clear(directory: &Path, disk: &dyn Disk) -> io::Result<()> {
+    small_file::replace(disk, MARKER, b"")?;
+    for name in [identity::FILE, token_file::FILE, FILE] {
+        small_file::remove(disk, name)?;
+    }
+    let journal = directory.join(segment::FOLDER);
+    match fs::remove_dir_all(&journal).at(&journal) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
 }
 
 /// Restores a backup from any disk to any empty disk.
@@ -156,7 +213,7 @@ pub fn restore_disk(
     copy(&state, &manifest, |_, _| Ok(()))?;
     let tokens = token_file::read(from).map_err(RestoreError::Tokens)?;
     install_tokens(tokens, &manifest, &identity, &**to)?;
-    install(&state, &manifest, &identity, to, &options.store)?;
+    install(&state, &manifest, &identity, to, options)?;
     Ok((manifest, identity))
 }
 
@@ -200,19 +257,15 @@ impl RestoreSource for Arc<dyn DiskFile> {
 }
 
 fn identity(manifest: &BackupManifest, options: &RestoreOptions) -> Result<Identity, RestoreError> {
-    let source = (manifest.cluster.clone(), manifest.author.region);
-    let (cluster, region) = options.region.clone().unwrap_or_else(|| source.clone());
-    if !options.allows_foreign && (&cluster, &region) != (&source.0, &source.1) {
-        let describe = |cluster: &str, region| format!("{region} of cluster {cluster}");
-        return Err(RestoreError::Foreign {
-            found: describe(&source.0, source.1),
-            expected: describe(&cluster, region),
-        });
+    let source = || (manifest.cluster.clone(), manifest.author.region);
+    let (cluster, region) = options.region.clone().unwrap_or_else(source);
+    if !options.allows_foreign {
+        manifest.check_owner(&cluster, region)?;
     }
     Ok(Identity { cluster, replica: ReplicaId::new(region, options.incarnation) })
 }
 
-/// Ignores a previous owner's lock file, a mount point's `lost+found`, and the other spaces.
+/// Ignores a previous owner's lock file, a mount point's `lost+found`, a half-written marker, and the other spaces.
 fn is_empty(directory: &Path) -> Result<bool, DiskOpenError> {
     let failed = |source| DiskOpenError::Io { directory: directory.to_owned(), source };
     let entries = match fs::read_dir(directory) {
@@ -223,6 +276,7 @@ fn is_empty(directory: &Path) -> Result<bool, DiskOpenError> {
         let name = entry.map_err(failed)?.file_name();
         if name != LOCK_NAME
             && name != "lost+found"
+            && name != *format!("{MARKER}.next")
             && SPACE_FOLDERS.iter().all(|folder| name != *folder)
         {
             return Ok(false);
@@ -260,7 +314,7 @@ pub(super) fn install(
     manifest: &BackupManifest,
     identity: &Identity,
     disk: &Arc<dyn Disk>,
-    options: &StoreOptions,
+    options: &RestoreOptions,
 ) -> Result<(), RestoreError> {
     let failed = StorageError::Disk;
     small_file::replace(&**disk, MARKER, b"").map_err(failed)?;
@@ -269,10 +323,10 @@ pub(super) fn install(
     file.sync_data().map_err(failed)?;
     drop(file);
     disk.sync_dir("").map_err(failed)?;
-    create_journal(disk, options, identity.cluster != manifest.cluster)?;
+    create_journal(disk, manifest, identity, options)?;
     identity.write(&**disk)?;
     // Verify the result by opening it as a region would.
-    let store = Store::open_restored(disk, options)?;
+    let store = Store::open_restored(disk, &options.store)?;
     let view = store.overlay.views().load_full();
     let (digest, items) = view.digest(None)?;
     if (digest, items) != (manifest.digest, manifest.items) || **view.vector() != manifest.vector {
@@ -287,14 +341,16 @@ pub(super) fn install(
 /// into another cluster also clears the members, so that the settings define them.
 fn create_journal(
     disk: &Arc<dyn Disk>,
-    options: &StoreOptions,
-    in_another_cluster: bool,
+    manifest: &BackupManifest,
+    identity: &Identity,
+    RestoreOptions { spaces, store: options, .. }: &RestoreOptions,
 ) -> Result<(), StorageError> {
     let state = StateDatabase::open(&**disk, OpenMode::Existing, (options.cache_bytes, false))?;
     let checkpoint = state.checkpoint()?;
     let head = encode_position(&checkpoint.position)?;
-    if in_another_cluster {
-        state.clear_members(checkpoint)?;
+    if identity.cluster != manifest.cluster {
+        let spaces = checkpoint.catalog.spaces_alone_in(identity.replica.region, spaces);
+        state.clear_members(checkpoint, &spaces)?;
     }
     let opened: Result<_, OpenError> = Journal::open(Arc::clone(disk), &options.journal, || head);
     opened?;

@@ -30,7 +30,13 @@ fn options() -> StoreOptions {
 
 fn same_region() -> RestoreOptions {
     let incarnation = Incarnation(2);
-    RestoreOptions { region: None, allows_foreign: false, incarnation, store: options() }
+    RestoreOptions {
+        region: None,
+        allows_foreign: false,
+        spaces: Vec::new(),
+        incarnation,
+        store: options(),
+    }
 }
 
 /// Builds a region with every kind of data, half in the state file and half in the overlay.
@@ -272,7 +278,7 @@ fn a_half_restored_directory_does_not_open() {
         let to = tempfile::tempdir().unwrap();
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(to.path()).unwrap());
         let failing: Arc<dyn Disk> = Arc::new(FailingDisk::after(Arc::clone(&disk), calls));
-        let installed = restoring::install(&state, &manifest, &identity, &failing, &options());
+        let installed = restoring::install(&state, &manifest, &identity, &failing, &same_region());
         drop(failing);
         let mode = Identity::read(&*disk).unwrap().map_or(OpenMode::Create, |_| OpenMode::Existing);
         let has_state = disk.exists(FILE).unwrap();

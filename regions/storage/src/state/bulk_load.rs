@@ -8,6 +8,7 @@ use std::sync::Arc;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::encode_ledger_record;
 use tombolo_replication::idempotency::LedgerRecord;
+use tombolo_replication::space::SpaceRecord;
 use tombolo_replication::state_transfer::RecordPosition;
 use tombolo_replication::tentative::VoidWrite;
 use tombolo_replication::{Catalog, Gate};
@@ -76,14 +77,17 @@ impl StateDatabase {
         Ok(transaction.commit()?)
     }
 
-    /// Clears the member list, the spaces and the losses, which name members, durably.
-    pub(crate) fn clear_members(&self, checkpoint: StateCheckpoint) -> Result<(), StorageError> {
+    /// Clears the member list and the losses, which name members, and replaces the list of spaces, durably.
+    pub(crate) fn clear_members(
+        &self,
+        checkpoint: StateCheckpoint,
+        spaces: &[SpaceRecord],
+    ) -> Result<(), StorageError> {
         let before = checkpoint.catalog.clone();
         let imported = checkpoint.position.streams.vector();
-        let without = StateCheckpoint {
-            catalog: checkpoint.catalog.for_another_cluster(imported),
-            ..checkpoint
-        };
+        let mut catalog = checkpoint.catalog.for_another_cluster(imported);
+        catalog.record_spaces(spaces);
+        let without = StateCheckpoint { catalog, ..checkpoint };
         let mut transaction = self.database.begin_write()?;
         transaction.set_quick_repair(true);
         write_meta(&transaction, &before, &without)?;

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use tombolo_causality::Dot;
+use tombolo_causality::{Dot, RegionId};
 
 use super::{Catalog, has};
 use crate::space::{SpaceCommand, SpaceId, SpaceRecord, SpaceRefusal, Spaces};
@@ -43,6 +43,16 @@ impl Catalog {
     #[must_use]
     pub fn without_spaces(self) -> Self {
         Self { spaces: RecordedSpaces::default(), ..self }
+    }
+
+    /// Returns the records with which the spaces `ids` begin in another cluster, where only `region` holds them.
+    pub fn spaces_alone_in(&self, region: RegionId, ids: &[SpaceId]) -> Vec<SpaceRecord> {
+        let records = ids.iter().filter_map(|id| self.space_record(*id));
+        let alone = |record: &SpaceRecord| SpaceRecord {
+            space: record.space.alone_in(region, record.version),
+            ..record.clone()
+        };
+        records.map(alone).collect()
     }
 
     /// Returns the records that the change `changed_by` must write to perform `command`.

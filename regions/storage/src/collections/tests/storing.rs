@@ -203,6 +203,7 @@ fn a_backup_of_paged_items_restores_on_both_engines() {
         let options = RestoreOptions {
             region: None,
             allows_foreign: false,
+            spaces: Vec::new(),
             incarnation: Incarnation(2),
             store: small_options(TINY_PAGES),
         };

@@ -141,8 +141,13 @@ fn a_restored_backup_builds_its_indexes() {
         JournalOptions { segment_bytes: 64 << 10, ..JournalOptions::new(9) },
         NEVER_SEALS,
     );
-    let options =
-        RestoreOptions { region: None, allows_foreign: false, incarnation: Incarnation(2), store };
+    let options = RestoreOptions {
+        region: None,
+        allows_foreign: false,
+        spaces: Vec::new(),
+        incarnation: Incarnation(2),
+        store,
+    };
     restore(from.path(), to.path(), &options).unwrap();
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(to.path()).unwrap());
     let store = Store::open(&disk, OpenMode::Existing, &options.store).unwrap();

@@ -220,7 +220,7 @@ fn unusable(directory: &Path, error: &StartError) -> Finding {
     let storage = if let StartError::Storage(error) = error { Some(error) } else { None };
     let remedy = match storage {
         Some(StorageError::Foreign { .. }) => "Correct region.name, region.data_dir or cluster.id.",
-        Some(StorageError::HalfRestored) => "Empty the directory, and restore again.",
+        Some(StorageError::HalfRestored) => "Run `tombolo restore` again.",
         Some(error) if error.is_newer_release() => "Run the release that wrote it, or a later one.",
         Some(error) if error.is_damage() => {
             "Keep the directory, and rebuild the region from a backup or from its peers; see docs/reference/disks.md."
