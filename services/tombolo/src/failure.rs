@@ -153,6 +153,11 @@ pub(crate) enum CliError {
         "the text {key:?} exceeds the region's memory bound; export with --whole, or raise region.memory_bytes_max"
     )]
     TextExceedsMemory { key: String },
+    #[error("the spaces named above have no backup; the other backups are complete")]
+    PartialBackup {
+        /// The largest exit code of the failures.
+        code: u8,
+    },
     /// Backups cannot be listed or read.
     #[error(transparent)]
     Repository(anyhow::Error),
@@ -295,6 +300,7 @@ impl CliError {
                 _ => 4,
             },
             Self::PartialLoad { code, .. }
+            | Self::PartialBackup { code }
             | Self::PartialDryRun { code, .. }
             | Self::Stopped { code, .. }
             | Self::NotMovedBack { code }

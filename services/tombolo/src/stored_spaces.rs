@@ -48,29 +48,18 @@ pub(crate) struct StoredSpaces {
 impl StoredSpaces {
     /// Reads the storage of `settings`. The nodes of a database may run meanwhile.
     pub(crate) fn read(settings: &Settings) -> Result<Self, StoredSpaceError> {
-        if settings.storage.url.is_none() {
-            return Self::in_directory(&settings.region.data_dir, Some(settings));
-        }
-        Self::of(match Postgres::open(settings) {
-            Ok(Some(database)) => StoppedRegion::in_database(Arc::new(database), settings),
-            Ok(None) => Ok(None),
-            Err(error) => Err(StorageError::from(error).into()),
-        })
+        Self::of(open_stopped(settings)?)
     }
 
     pub(crate) fn in_directory(
         directory: &Path,
         settings: Option<&Settings>,
     ) -> Result<Self, StoredSpaceError> {
-        match CopyOnWriteDisk::open(directory) {
-            Ok(disk) => Self::of(StoppedRegion::in_directory(disk, settings)),
-            Err(DiskOpenError::Locked { .. }) => Err(StoredSpaceError::Running),
-            Err(error) => Self::of(Err(error.into())),
-        }
+        Self::of(open_directory(directory, settings)?)
     }
 
-    fn of(opened: Result<Option<StoppedRegion>, StartError>) -> Result<Self, StoredSpaceError> {
-        let stopped = opened.map_err(Box::new)?.ok_or(StoredSpaceError::NoList)?;
+    fn of(stopped: Option<StoppedRegion>) -> Result<Self, StoredSpaceError> {
+        let stopped = stopped.ok_or(StoredSpaceError::NoList)?;
         Ok(Self {
             region: stopped.identity.replica.region,
             catalog: Arc::clone(stopped.view.catalog()),
@@ -79,8 +68,7 @@ impl StoredSpaces {
 
     /// Returns the spaces of which the region runs a copy.
     pub(crate) fn held(&self) -> impl Iterator<Item = &Space> {
-        let runs = |space: &&Space| space.copy(self.region).is_some_and(|copy| copy.state.runs());
-        self.catalog.spaces().live().filter(runs)
+        self.catalog.spaces().live().filter(|space| space.is_run_by(self.region))
     }
 
     /// Returns the name and the id of a space, whether the region holds it or not.
@@ -88,6 +76,31 @@ impl StoredSpaces {
         let space = self.catalog.spaces().named(name).ok_or(StoredSpaceError::Unknown(name))?;
         Ok(SpaceIdentity { name, id: space.id })
     }
+}
+
+/// Opens the storage of `settings` for reading. Returns `None` if it holds no region.
+pub(crate) fn open_stopped(settings: &Settings) -> Result<Option<StoppedRegion>, StoredSpaceError> {
+    if settings.storage.url.is_none() {
+        return open_directory(&settings.region.data_dir, Some(settings));
+    }
+    let opened = match Postgres::open(settings) {
+        Ok(Some(database)) => StoppedRegion::in_database(Arc::new(database), settings),
+        Ok(None) => Ok(None),
+        Err(error) => Err(StorageError::from(error).into()),
+    };
+    Ok(opened.map_err(Box::new)?)
+}
+
+fn open_directory(
+    directory: &Path,
+    settings: Option<&Settings>,
+) -> Result<Option<StoppedRegion>, StoredSpaceError> {
+    let opened = match CopyOnWriteDisk::open(directory) {
+        Ok(disk) => StoppedRegion::in_directory(disk, settings),
+        Err(DiskOpenError::Locked { .. }) => return Err(StoredSpaceError::Running),
+        Err(error) => Err(error.into()),
+    };
+    Ok(opened.map_err(Box::new)?)
 }
 
 /// Derives the settings of the region's copy of `space`. Without a space, returns them as they are.

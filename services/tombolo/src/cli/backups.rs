@@ -10,9 +10,15 @@ pub(crate) struct Backup {
     /// The directory to create: an absolute path on the region's machine, inside its backup.directory.
     /// Each space writes to a folder spaces/NAME there, unless the space has its own.
     pub(crate) path: String,
+    /// Also back up each other space of the region, under the same name in the space's own folder.
+    #[arg(long)]
+    pub(crate) all: bool,
 }
 
 /// List the backups in a directory or in S3-compatible storage, oldest first.
+///
+/// Without --space, the backups of the other spaces follow. They are in spaces/NAME below the folder, or in the
+/// directory or the bucket that --config gives a space.
 #[derive(Debug, Args)]
 pub(crate) struct BackupsArgs {
     /// The folder that holds the backups: a directory on this machine, or `s3://BUCKET/PREFIX`.
@@ -29,12 +35,14 @@ pub(crate) struct BackupsArgs {
 /// since the backup. With --table, the items go into a new table of the running cluster at --url. If --config
 /// sets storage.url and --to is absent, the region is restored into that database.
 ///
-/// A backup holds one space. Restore `default` first, and then each other space with --space and --config.
+/// A backup holds one space. With --all, the command restores `default` and each other space of the region. It
+/// checks all their backups first, and can be repeated after a failure.
 ///
 /// Exits with 3 if there is no such backup or table. Exits with 4 if the target is not empty, the backup is
 /// another region's, or the new table exists. It also exits with 4 after a restore that left data out, and names
 /// that data.
 #[derive(Clone, Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
 pub(crate) struct Restore {
     /// The backup: a directory on this machine, or `s3://BUCKET/PREFIX/NAME`.
     #[arg(long, value_name = "DIR|URL")]
@@ -43,6 +51,10 @@ pub(crate) struct Restore {
     /// older one, and exits with 4.
     #[arg(long)]
     pub(crate) latest: bool,
+    /// Also restore each other space of the region, from the space's own folder. In another cluster, each space
+    /// begins in this region alone.
+    #[arg(long, requires = "config", conflicts_with_all = ["to", "table", "new_name"])]
+    pub(crate) all: bool,
     /// The data directory, which must be empty or absent. Defaults to `region.data_dir` of --config.
     #[arg(long, value_name = "DATA_DIR", required_unless_present_any = ["config", "table"])]
     pub(crate) to: Option<PathBuf>,
@@ -63,4 +75,11 @@ pub(crate) struct Restore {
     /// first writes stay, and the command exits with 4 if they differ from the backup.
     #[arg(long, requires = "table", conflicts_with = "to")]
     pub(crate) resume: bool,
+}
+
+impl Restore {
+    /// Returns true if --from is a folder of backups, and not one backup.
+    pub(crate) fn searches(&self) -> bool {
+        self.latest
+    }
 }

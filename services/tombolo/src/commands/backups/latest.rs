@@ -14,6 +14,7 @@ use tombolo_settings::Settings;
 use tombolo_storage::backup::RestoreError;
 use tombolo_storage::with_causes;
 
+use super::choice::ChosenBackup;
 use super::source::{self, note_skipped};
 use super::spaces::is_space;
 use crate::cli::Restore;
@@ -45,34 +46,39 @@ struct LatestSearch<'a> {
     unreadable: Vec<String>,
 }
 
-/// Calls `restore_from` with one backup after the other, newest first, until one can be read.
-pub(super) fn restore(
+/// Calls `fetch` with one backup after the other, newest first, until one can be read.
+pub(super) fn choose(
     arguments: &Restore,
     settings: Option<&Settings>,
     space: Option<SpaceName>,
-    mut restore_from: impl FnMut(&Path) -> Result<(), CliError>,
-) -> Result<(), CliError> {
+    cluster: Option<&str>,
+    fetch: impl Fn(&Path) -> Result<ChosenBackup, CliError>,
+) -> Result<ChosenBackup, CliError> {
     let repository = source::repository(&arguments.from, settings)?;
-    let mut search = LatestSearch::new(arguments, settings, space, &*repository)?;
+    let mut search = LatestSearch::new(arguments, settings, space, cluster, &*repository)?;
     // Each of these is newer than all remaining candidates.
     let mut failed = Vec::new();
     while let Some(Candidate { taken_at_ms, folder }) = search.take_newest()? {
         if !(failed.is_empty() && search.unreadable.is_empty()) {
             print_note(&plain(&format!("taking {folder}, the newest of the other backups")));
         }
-        let Err(error) = restore_from(&arguments.from.join(&folder)) else {
-            for (folder, fault) in &search.unanswered {
-                note_skipped(folder, fault);
+        let error = match fetch(&arguments.from.join(&folder)) {
+            Ok(mut backup) => {
+                for (folder, fault) in &search.unanswered {
+                    note_skipped(folder, fault);
+                }
+                let may_be_newer = |folder: &&String| {
+                    ScheduledName::parse(folder).is_none_or(|name| !name.is_before(taken_at_ms))
+                };
+                let newer = search.unreadable.iter().filter(may_be_newer).chain(&failed);
+                let unreadable: Vec<_> = newer.map(|folder| plain(folder)).collect();
+                if !unreadable.is_empty() {
+                    backup.shortfall =
+                        Some(CliError::OlderBackup { restored: plain(&folder), unreadable });
+                }
+                return Ok(backup);
             }
-            let may_be_newer = |folder: &&String| {
-                ScheduledName::parse(folder).is_none_or(|name| !name.is_before(taken_at_ms))
-            };
-            let newer = search.unreadable.iter().filter(may_be_newer).chain(&failed);
-            let unreadable: Vec<_> = newer.map(|folder| plain(folder)).collect();
-            if unreadable.is_empty() {
-                return Ok(());
-            }
-            return Err(CliError::OlderBackup { restored: plain(&folder), unreadable });
+            Err(error) => error,
         };
         let Some(cause) = unreadable_because(&error) else { return Err(error) };
         // A bucket that has begun to refuse everything is no fault of this backup.
@@ -126,6 +132,7 @@ impl<'a> LatestSearch<'a> {
         arguments: &'a Restore,
         settings: Option<&Settings>,
         space: Option<SpaceName>,
+        cluster: Option<&str>,
         repository: &'a dyn Repository,
     ) -> Result<Self, CliError> {
         // The region may be running during the restore of a table, so the id of a space is unknown.
@@ -133,6 +140,7 @@ impl<'a> LatestSearch<'a> {
         let wanted = settings.filter(|_| is_known && !arguments.foreign).map(|settings| {
             owner(arguments, settings.cluster.id.as_str(), settings.region.name.as_str())
         });
+        let wanted = wanted.or_else(|| cluster.map(|cluster| owner(arguments, cluster, "")));
         let wanted_prefix = settings.filter(|_| !is_known && !arguments.foreign).map(|settings| {
             let id = settings.cluster.id.as_str();
             format!("cluster \"{}+", id.split_once('+').map_or(id, |(cluster, _)| cluster))

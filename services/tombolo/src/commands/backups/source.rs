@@ -16,13 +16,22 @@ use crate::commands::export::temporary;
 use crate::failure::CliError;
 use crate::output::{plain, print_note, progress};
 
+pub(super) fn is_url(location: &Path) -> bool {
+    location.to_str().is_some_and(|text| text.contains("://"))
+}
+
+/// Returns true for a directory that does not exist. A bucket lists such a folder as empty.
+pub(super) fn is_missing(location: &Path) -> bool {
+    !is_url(location) && matches!(location.try_exists(), Ok(false))
+}
+
 /// Opens the bucket, if `location` is a URL.
 fn bucket(
     location: &Path,
     settings: Option<&Settings>,
     report_wait: impl Fn(&str) + 'static,
 ) -> Result<Option<Bucket>, CliError> {
-    let Some(url) = location.to_str().filter(|text| text.contains("://")) else { return Ok(None) };
+    let Some(url) = location.to_str().filter(|_| is_url(location)) else { return Ok(None) };
     let url = url
         .parse::<S3Url>()
         .map_err(|error| CliError::Usage { detail: format!("invalid URL: {error}") })?;

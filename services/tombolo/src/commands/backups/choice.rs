@@ -1,0 +1,69 @@
+//! A restore begins by choosing the backup of one space, bringing it to this machine and verifying it.
+//!
+//! Nothing here writes to the restore's target.
+
+use std::path::{Path, PathBuf};
+
+use tempfile::TempDir;
+use tombolo_replication::Catalog;
+use tombolo_replication::space::SpaceName;
+use tombolo_settings::Settings;
+use tombolo_storage::backup::{self, BackupManifest};
+
+use super::{copy, latest, source};
+use crate::cli::Restore;
+use crate::failure::CliError;
+use crate::output::with_spinner;
+
+/// The backup that a restore looks for.
+#[derive(Clone, Copy)]
+pub(super) struct Wanted<'a> {
+    /// The backup, or the folder to search.
+    pub(super) from: &'a Path,
+    /// The settings of the space, which also give access to its bucket.
+    pub(super) settings: Option<&'a Settings>,
+    /// `None` for `default`.
+    pub(super) space: Option<SpaceName>,
+    /// The `CLUSTER+ID` of the space's backups, if the backup of `default` has told it.
+    pub(super) cluster: Option<&'a str>,
+}
+
+/// A verified backup on this machine.
+pub(super) struct ChosenBackup {
+    /// Its directory or URL, as the operator knows it.
+    pub(super) location: PathBuf,
+    /// Its temporary copy, unless it is read at `location`.
+    copy: Option<TempDir>,
+    pub(super) manifest: BackupManifest,
+    pub(super) catalog: Catalog,
+    /// The failure to report after the restore, because the backup may lack wanted writes.
+    pub(super) shortfall: Option<CliError>,
+}
+
+/// Chooses a backup in the way that `arguments` say. Fails with exit code 3 if there is none.
+pub(super) fn choose(arguments: &Restore, wanted: Wanted<'_>) -> Result<ChosenBackup, CliError> {
+    let Wanted { from, settings, space, cluster } = wanted;
+    let fetch = |location: &Path| {
+        let copy = source::download(location, settings)?;
+        ChosenBackup::verify(location, copy, &copy::destination(arguments, settings))
+    };
+    if !arguments.latest {
+        return fetch(from);
+    }
+    let arguments = Restore { from: from.to_owned(), ..arguments.clone() };
+    latest::choose(&arguments, settings, space, cluster, fetch)
+}
+
+impl ChosenBackup {
+    fn verify(location: &Path, copy: Option<TempDir>, to: &Path) -> Result<Self, CliError> {
+        let directory = copy.as_ref().map_or(location, TempDir::path);
+        let verified = with_spinner("checking the backup", || backup::verify(directory));
+        let (manifest, catalog) = verified.map_err(|error| copy::failure(location, to, error))?;
+        Ok(Self { location: location.to_owned(), copy, manifest, catalog, shortfall: None })
+    }
+
+    /// Returns the directory with its files.
+    pub(super) fn directory(&self) -> &Path {
+        self.copy.as_ref().map_or(&self.location, TempDir::path)
+    }
+}

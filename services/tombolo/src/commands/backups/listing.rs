@@ -1,0 +1,106 @@
+//! `tombolo backups` lists the backups in a folder, and then those of each other space.
+//!
+//! A space's folder that cannot be listed causes a warning, so that it hides no other backup.
+
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+use tombolo_replication::space::SpaceName;
+use tombolo_settings::Settings;
+use tombolo_storage::backup::BackupManifest;
+use tombolo_storage::with_causes;
+
+use super::{load_settings, source, spaces};
+use crate::cli::{BackupsArgs, OutputFormat};
+use crate::commands::CommandContext;
+use crate::failure::CliError;
+use crate::output::{Grid, plain, print_note};
+use crate::stored_spaces::section_settings;
+
+/// Backups with their locations, oldest first.
+type Backups = Vec<(PathBuf, BackupManifest)>;
+
+pub(crate) fn list(cx: &mut CommandContext<'_>, arguments: &BackupsArgs) -> Result<(), CliError> {
+    let region = load_settings(arguments.config.as_deref())?;
+    let space = cx.options.space();
+    let settings = region.clone().map(|region| section_settings(region, space));
+    let mut backups = source::list(&spaces::folder(&arguments.location, space), settings.as_ref())?;
+    backups.retain(|(_, manifest)| space.is_none() || spaces::is_space(&manifest.cluster));
+    let others =
+        cx.options.space.is_none().then(|| of_spaces(&arguments.location, region.as_ref()));
+    if cx.printer.format == OutputFormat::Json {
+        let entry = |(name, backups): &(SpaceName, Backups)| json!({"space": name, "backups": to_json(backups)});
+        let mut line = json!({"backups": to_json(&backups)});
+        if let Some(others) = &others {
+            line["spaces"] = others.iter().map(entry).collect();
+        }
+        return Ok(cx.printer.line(&line.to_string())?);
+    }
+    let others = others.unwrap_or_default();
+    let columns = ["TAKEN AT", "CLUSTER", "REGION", "ITEMS", "BYTES", "PATH", "SPACE"];
+    let mut grid = Grid::new(columns).optional("SPACE");
+    for (path, manifest) in &backups {
+        let is_named = !others.is_empty() && !spaces::is_space(&manifest.cluster);
+        grid.row(row(path, manifest, is_named.then(SpaceName::default)));
+    }
+    for (name, backups) in &others {
+        for (path, manifest) in backups {
+            grid.row(row(path, manifest, Some(*name)));
+        }
+    }
+    Ok(cx.printer.grid(&mut grid)?)
+}
+
+/// Returns the spaces that have backups, if `root` holds those of `default`.
+fn of_spaces(root: &Path, region: Option<&Settings>) -> Vec<(SpaceName, Backups)> {
+    let warn = |what: &str, failure: &CliError| {
+        print_note(&plain(&format!("warning: this list omits {what}: {}", with_causes(failure))));
+    };
+    let stored = spaces::stored_below(root, region);
+    let mut names =
+        stored.inspect_err(|failure| warn("the other spaces", failure)).unwrap_or_default();
+    names.extend(region.iter().flat_map(|region| region.spaces.keys()));
+    let mut spaces = Vec::new();
+    for name in names {
+        let settings = region.map(|region| section_settings(region.clone(), Some(name)));
+        let mut backups = Vec::new();
+        for folder in spaces::folders(root, name, region).iter().filter(|folder| *folder != root) {
+            match source::list(folder, settings.as_ref()) {
+                Ok(found) => backups.extend(found),
+                Err(failure) => warn(&format!("backups of the space {name}"), &failure),
+            }
+        }
+        backups.retain(|(_, manifest)| spaces::is_space(&manifest.cluster));
+        backups.sort_by_key(|(_, manifest)| manifest.taken_at_ms);
+        if !backups.is_empty() {
+            spaces.push((name, backups));
+        }
+    }
+    spaces
+}
+
+fn to_json(backups: &Backups) -> Value {
+    let object = |(path, manifest): &(PathBuf, BackupManifest)| {
+        json!({
+            "taken_at": tombolo_api::rfc3339(manifest.taken_at_ms),
+            "cluster": manifest.cluster,
+            "region": manifest.author.region.as_str(),
+            "items": manifest.items,
+            "bytes": manifest.state_bytes,
+            "path": path.to_string_lossy(),
+        })
+    };
+    backups.iter().map(object).collect()
+}
+
+fn row(path: &Path, manifest: &BackupManifest, space: Option<SpaceName>) -> [String; 7] {
+    [
+        tombolo_api::rfc3339(manifest.taken_at_ms),
+        plain(&manifest.cluster),
+        manifest.author.region.to_string(),
+        manifest.items.to_string(),
+        manifest.state_bytes.to_string(),
+        plain(&path.to_string_lossy()),
+        space.map(|space| space.to_string()).unwrap_or_default(),
+    ]
+}
