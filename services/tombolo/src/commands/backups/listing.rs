@@ -26,8 +26,11 @@ pub(crate) fn list(cx: &mut CommandContext<'_>, arguments: &BackupsArgs) -> Resu
     let settings = region.clone().map(|region| section_settings(region, space));
     let mut backups = source::list(&spaces::folder(&arguments.location, space), settings.as_ref())?;
     backups.retain(|(_, manifest)| space.is_none() || spaces::is_space(&manifest.cluster));
-    let others =
-        cx.options.space.is_none().then(|| of_spaces(&arguments.location, region.as_ref()));
+    let others = cx
+        .options
+        .space
+        .is_none()
+        .then(|| of_spaces(&arguments.location, region.as_ref(), &backups));
     if cx.printer.format == OutputFormat::Json {
         let entry = |(name, backups): &(SpaceName, Backups)| json!({"space": name, "backups": to_json(backups)});
         let mut line = json!({"backups": to_json(&backups)});
@@ -51,8 +54,12 @@ pub(crate) fn list(cx: &mut CommandContext<'_>, arguments: &BackupsArgs) -> Resu
     Ok(cx.printer.grid(&mut grid)?)
 }
 
-/// Returns the spaces that have backups, if `root` holds those of `default`.
-fn of_spaces(root: &Path, region: Option<&Settings>) -> Vec<(SpaceName, Backups)> {
+/// Returns the spaces that have backups, if `root` holds those of `default`. The `listed` ones are left out.
+fn of_spaces(
+    root: &Path,
+    region: Option<&Settings>,
+    listed: &Backups,
+) -> Vec<(SpaceName, Backups)> {
     let warn = |what: &str, failure: &CliError| {
         print_note(&plain(&format!("warning: this list omits {what}: {}", with_causes(failure))));
     };
@@ -64,13 +71,13 @@ fn of_spaces(root: &Path, region: Option<&Settings>) -> Vec<(SpaceName, Backups)
     for name in names {
         let settings = region.map(|region| section_settings(region.clone(), Some(name)));
         let mut backups = Vec::new();
-        for folder in spaces::folders(root, name, region).iter().filter(|folder| *folder != root) {
-            match source::list(folder, settings.as_ref()) {
+        for folder in spaces::folders(root, name, region) {
+            match source::list(&folder, settings.as_ref()) {
                 Ok(found) => backups.extend(found),
                 Err(failure) => warn(&format!("backups of the space {name}"), &failure),
             }
         }
-        backups.retain(|(_, manifest)| spaces::is_space(&manifest.cluster));
+        backups.retain(|backup| spaces::is_space(&backup.1.cluster) && !listed.contains(backup));
         backups.sort_by_key(|(_, manifest)| manifest.taken_at_ms);
         if !backups.is_empty() {
             spaces.push((name, backups));

@@ -22,7 +22,8 @@ pub(super) fn refuse_chosen(cx: &CommandContext<'_>) -> Result<(), CliError> {
     Err(CliError::Usage { detail })
 }
 
-fn below(root: &Path, space: SpaceName) -> PathBuf {
+/// Returns the folder that `space` inherits from the backup directory `root`.
+pub(super) fn below(root: &Path, space: SpaceName) -> PathBuf {
     root.join(Settings::SPACES_FOLDER).join(space.as_str())
 }
 

@@ -2,7 +2,7 @@
 //!
 //! The region writes each space's backup into that space's `backup.directory`. A space that fails stops no other.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
 use serde_json::{Value, json};
@@ -14,7 +14,7 @@ use tombolo_storage::with_causes;
 
 use super::spaces;
 use crate::cli::{Backup, OutputFormat};
-use crate::client::{RestCall, RestReply, RestTarget};
+use crate::client::{ProblemReply, RestCall, RestReply, RestTarget};
 use crate::commands::CommandContext;
 use crate::failure::CliError;
 use crate::output::{Grid, plain, print_note};
@@ -80,18 +80,25 @@ fn back_up_space(
         return Ok(None);
     }
     let space = name.parse::<SpaceName>().map_err(|error| CliError::Repository(error.into()))?;
-    let relative = Path::new(path).strip_prefix(directory(cx, SpaceName::default())?);
+    let path = Path::new(path);
+    // A token with only the scope `operate` cannot read the settings. The region refuses a wrong guess.
+    let root = directory(cx, SpaceName::default())?;
+    let root = root.as_deref().or(path.parent()).unwrap_or(path);
+    let folder = directory(cx, space)?.unwrap_or_else(|| spaces::below(root, space));
+    let relative = path.strip_prefix(root);
     let relative =
         relative.map_err(|_| CliError::Repository(anyhow!("backup.directory has changed")))?;
-    let own = Path::new(&directory(cx, space)?).join(relative);
-    write(cx, Some(space), &own.to_string_lossy())?.read().map(Some)
+    write(cx, Some(space), &folder.join(relative).to_string_lossy())?.read().map(Some)
 }
 
-/// Returns the `backup.directory` of a space. Without one it is empty, and the region refuses the backup.
-fn directory(cx: &CommandContext<'_>, space: SpaceName) -> Result<String, CliError> {
-    let SettingsBody { settings } = get(cx, space, "/v1/settings")?.read()?;
+/// Returns the `backup.directory` of a space, or `None` if the token may not read it.
+fn directory(cx: &CommandContext<'_>, space: SpaceName) -> Result<Option<PathBuf>, CliError> {
+    let SettingsBody { settings } = match get(cx, space, "/v1/settings") {
+        Err(CliError::Refused(ProblemReply { status: 403, .. })) => return Ok(None),
+        reply => reply?.read()?,
+    };
     let directory = settings.into_iter().find(|setting| setting.key == "backup.directory");
-    Ok(directory.map(|setting| setting.value).unwrap_or_default())
+    Ok(directory.map(|setting| setting.value.into()))
 }
 
 fn get(cx: &CommandContext<'_>, space: SpaceName, path: &str) -> Result<RestReply, CliError> {
