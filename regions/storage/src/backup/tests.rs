@@ -295,6 +295,22 @@ fn a_half_restored_directory_does_not_open() {
     assert!(half > 10, "{half}");
 }
 
+#[test]
+fn a_second_restore_replaces_an_unfinished_one_and_keeps_the_spaces() {
+    let (backup, manifest, view) = backup();
+    assert_eq!(verify(backup.path()).unwrap(), (manifest.clone(), (**view.catalog()).clone()));
+    let to = tempfile::tempdir().unwrap();
+    let copy = to.path().join("spaces/1");
+    fs::create_dir_all(&copy).unwrap();
+    restore(backup.path(), to.path(), &same_region()).unwrap();
+    fs::write(to.path().join(restoring::MARKER), "").unwrap();
+    fs::write(to.path().join(FILE), "half").unwrap();
+    restore(backup.path(), to.path(), &same_region()).unwrap();
+    let restored = open(to.path()).0.overlay.views().load_full();
+    assert_eq!(restored.digest(None).unwrap(), (manifest.digest, manifest.items));
+    assert!(copy.exists());
+}
+
 /// Fills the disk after each mutating call in turn.
 #[test]
 fn a_full_disk_leaves_no_partial_backup() {

@@ -1,5 +1,6 @@
 //! Tests online backups and restores.
 
+mod all;
 mod faults;
 mod faulty_bucket;
 mod s3;

@@ -269,6 +269,19 @@ fn only_erased_spaces_are_forgotten_and_no_merge_brings_them_back() {
 }
 
 #[test]
+fn in_another_cluster_a_space_has_one_member_and_no_witness() {
+    let mut cluster = ListedCluster::with(witnessed("a b", "c"));
+    cluster.put("left-out", goal("a")).unwrap();
+    let records = cluster.catalog.spaces_alone_in(region("d"), &[cluster.first().id]);
+    cluster.catalog = cluster.catalog.for_another_cluster(VersionVector::new());
+    cluster.catalog.record_spaces(&records);
+    assert_eq!(cluster.catalog.spaces().all.len(), 1);
+    assert_eq!(cluster.copies(), "d member");
+    assert_eq!(cluster.first().founders, [region("d")]);
+    assert_eq!(cluster.first().witness, None);
+}
+
+#[test]
 fn a_space_forgets_its_oldest_ended_copies() {
     let mut cluster = ListedCluster::with(goal("a"));
     for number in 0..=Space::ENDED_COPIES_MAX {
