@@ -39,7 +39,8 @@ pub(crate) struct BackupsArgs {
 /// checks all their backups first, and can be repeated after a failure.
 ///
 /// Exits with 3 if there is no such backup or table. Exits with 4 if the target is not empty, the backup is
-/// another region's, or the new table exists. It also exits with 4 after a restore that left data out, and names
+/// another region's, its folder has a newer list of spaces with other regions, or the new table
+/// exists. It also exits with 4 after a restore that left data out, and names
 /// that data.
 #[derive(Clone, Debug, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
@@ -65,6 +66,10 @@ pub(crate) struct Restore {
     /// Accept a backup that was taken from another region or cluster.
     #[arg(long, requires = "config")]
     pub(crate) foreign: bool,
+    /// Accept a backup although a newer one in its folder gives a space other regions. A region that has left the
+    /// space may then get its data again.
+    #[arg(long, conflicts_with = "table")]
+    pub(crate) old_placement: bool,
     /// Restore only this table of the backup, into a running cluster.
     #[arg(long, value_name = "TABLE", requires = "new_name", conflicts_with = "to")]
     pub(crate) table: Option<String>,

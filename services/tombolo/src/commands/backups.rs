@@ -6,8 +6,10 @@
 mod all;
 mod choice;
 mod copy;
+mod history;
 mod latest;
 mod listing;
+mod placement;
 mod source;
 mod spaces;
 mod table;
@@ -19,13 +21,14 @@ use std::path::Path;
 use tombolo_settings::Settings;
 
 use self::choice::Wanted;
+use self::history::ListAtBackup;
 pub(super) use self::listing::list;
 use self::table::TargetTable;
 pub(super) use self::taking::back_up;
 use super::CommandContext;
 use crate::cli::Restore;
 use crate::failure::CliError;
-use crate::stored_spaces::{copy_settings, section_settings};
+use crate::stored_spaces::{StoredSpaces, copy_settings, section_settings};
 
 pub(super) fn restore(cx: &mut CommandContext<'_>, arguments: &Restore) -> Result<(), CliError> {
     let space = cx.options.space();
@@ -33,7 +36,8 @@ pub(super) fn restore(cx: &mut CommandContext<'_>, arguments: &Restore) -> Resul
         let detail = "the settings decide where a space is stored; pass --config instead of --to";
         return Err(CliError::Usage { detail: detail.to_owned() });
     }
-    let settings = match load_settings(arguments.config.as_deref())? {
+    let region = load_settings(arguments.config.as_deref())?;
+    let settings = match region.clone() {
         Some(settings) if arguments.all => return all::restore(cx, arguments, &settings),
         Some(settings) if arguments.table.is_some() => Some(section_settings(settings, space)),
         Some(settings) => Some(copy_settings(settings, space)?),
@@ -43,10 +47,17 @@ pub(super) fn restore(cx: &mut CommandContext<'_>, arguments: &Restore) -> Resul
     let new_name = arguments.new_name.as_ref();
     let target = new_name.map(|name| TargetTable::check(cx, name, arguments)).transpose()?;
     let from = spaces::folder(&arguments.from, space.filter(|_| arguments.searches()));
-    let backup = choice::choose(arguments, Wanted { from: &from, settings, space, cluster: None })?;
+    let running = &latest::RunningCluster::ask(cx, arguments)?;
+    let wanted = Wanted { from: &from, settings, space, cluster: None, running };
+    let backup = choice::choose(arguments, wanted)?;
     if let Some((target, table)) = target.zip(arguments.table.as_ref()) {
         target.restore(cx, backup.directory(), table)?;
     } else {
+        if let Some((region, settings)) = region.zip(settings)
+            && let Some(list) = ListAtBackup::read(arguments, &backup, settings)?
+        {
+            list.check_join(StoredSpaces::read(&region)?.catalog.spaces())?;
+        }
         let restored = copy::restore(&backup, arguments, settings, &[])?;
         spaces::note_unrestored(&backup, &restored.identity);
         restored.print(cx)?;

@@ -22,6 +22,8 @@ use tombolo_storage::with_causes;
 
 use super::choice::{self, ChosenBackup, Wanted};
 use super::copy::{self, RestoredCopy};
+use super::history::ListAtBackup;
+use super::latest::RunningCluster;
 use super::spaces;
 use crate::cli::{OutputFormat, Restore};
 use crate::commands::CommandContext;
@@ -54,8 +56,14 @@ pub(super) fn restore(
     region: &Settings,
 ) -> Result<(), CliError> {
     spaces::refuse_chosen(cx)?;
-    let wanted =
-        Wanted { from: &arguments.from, settings: Some(region), space: None, cluster: None };
+    let running = &RunningCluster::default();
+    let wanted = Wanted {
+        from: &arguments.from,
+        settings: Some(region),
+        space: None,
+        cluster: None,
+        running,
+    };
     let default = choice::choose(arguments, wanted)?;
     check_owner(arguments, &default, region)?;
     let listed = choose_spaces(arguments, &default, region)?;
@@ -89,8 +97,8 @@ fn choose_spaces(
             (!is_same_cluster).then(|| default.catalog.spaces_alone_in(own, &[original.id]));
         let space = alone.iter().flatten().next().map_or(original, |record| &record.space).clone();
         let settings = region.for_space(&space, &BTreeMap::new());
-        let cluster = format!("{}+{}", default.manifest.cluster, space.id);
-        let backup = space.is_run_by(own).then(|| find(arguments, region, &settings, &cluster));
+        let backup =
+            space.is_run_by(own).then(|| find(arguments, default, region, &settings, space.id));
         let backup = backup.transpose()?.flatten();
         if is_same_cluster || backup.is_some() || original.is_run_by(default.manifest.author.region)
         {
@@ -109,13 +117,16 @@ fn choose_spaces(
     Ok(listed)
 }
 
-/// Returns a backup of the space `cluster` from the first place that has one.
+/// Returns a backup of the space `id` from the first place that has one.
 fn find(
     arguments: &Restore,
+    default: &ChosenBackup,
     region: &Settings,
     settings: &Settings,
-    cluster: &str,
+    id: SpaceId,
 ) -> Result<Option<ChosenBackup>, CliError> {
+    let cluster = &*format!("{}+{id}", default.manifest.cluster);
+    let running = &RunningCluster::default();
     let space = settings.space_name();
     let places = if arguments.searches() {
         spaces::folders(&arguments.from, space, Some(region))
@@ -123,12 +134,24 @@ fn find(
         spaces::namesakes(&arguments.from, space, region)
     };
     for from in &places {
-        let wanted =
-            Wanted { from, settings: Some(settings), space: Some(space), cluster: Some(cluster) };
+        let wanted = Wanted {
+            from,
+            settings: Some(settings),
+            space: Some(space),
+            cluster: Some(cluster),
+            running,
+        };
         match choice::choose(arguments, wanted) {
             Ok(backup) if backup.manifest.cluster == cluster => {
                 check_owner(arguments, &backup, settings)?;
-                return Ok(Some(backup));
+                let Some(list) = ListAtBackup::read(arguments, &backup, settings)? else {
+                    return Ok(Some(backup));
+                };
+                list.check_default(default)?;
+                let Err(refusal) = list.check_join(default.catalog.spaces()) else {
+                    return Ok(Some(backup));
+                };
+                print_note(&plain(&format!("warning: {refusal}")));
             }
             Ok(other) => print_note(&plain(&format!(
                 "warning: skipping {}: it is a backup of {}, not of {cluster}",

@@ -10,7 +10,8 @@ use tombolo_replication::space::SpaceName;
 use tombolo_settings::Settings;
 use tombolo_storage::backup::{self, BackupManifest};
 
-use super::{copy, latest, source};
+use super::latest::{self, RunningCluster};
+use super::{copy, placement, source};
 use crate::cli::Restore;
 use crate::failure::CliError;
 use crate::output::with_spinner;
@@ -26,6 +27,7 @@ pub(super) struct Wanted<'a> {
     pub(super) space: Option<SpaceName>,
     /// The `CLUSTER+ID` of the space's backups, if the backup of `default` has told it.
     pub(super) cluster: Option<&'a str>,
+    pub(super) running: &'a RunningCluster,
 }
 
 /// A verified backup on this machine.
@@ -42,16 +44,18 @@ pub(super) struct ChosenBackup {
 
 /// Chooses a backup in the way that `arguments` say. Fails with exit code 3 if there is none.
 pub(super) fn choose(arguments: &Restore, wanted: Wanted<'_>) -> Result<ChosenBackup, CliError> {
-    let Wanted { from, settings, space, cluster } = wanted;
+    let Wanted { from, settings, .. } = wanted;
     let fetch = |location: &Path| {
         let copy = source::download(location, settings)?;
-        ChosenBackup::verify(location, copy, &copy::destination(arguments, settings))
+        let backup = ChosenBackup::verify(location, copy, &copy::destination(arguments, settings))?;
+        placement::check(location, backup.directory(), arguments, settings)?;
+        Ok(backup)
     };
     if !arguments.latest {
         return fetch(from);
     }
     let arguments = Restore { from: from.to_owned(), ..arguments.clone() };
-    latest::choose(&arguments, settings, space, cluster, fetch)
+    latest::choose(&arguments, wanted, fetch)
 }
 
 impl ChosenBackup {

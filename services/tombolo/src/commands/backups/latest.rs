@@ -3,6 +3,8 @@
 //! An older backup lacks writes. So it replaces a newer one only if that is known to be unreadable, and the
 //! command then fails after the restore. An outage says nothing about a backup: the command waits, and then fails.
 
+mod running;
+
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -14,7 +16,8 @@ use tombolo_settings::Settings;
 use tombolo_storage::backup::RestoreError;
 use tombolo_storage::with_causes;
 
-use super::choice::ChosenBackup;
+pub(super) use self::running::RunningCluster;
+use super::choice::{ChosenBackup, Wanted};
 use super::source::{self, note_skipped};
 use super::spaces::is_space;
 use crate::cli::Restore;
@@ -32,9 +35,10 @@ struct LatestSearch<'a> {
     repository: &'a dyn Repository,
     /// The owner that the settings name.
     wanted: Option<String>,
-    /// The start of the owner of each space in the settings' cluster, if the space's id is unknown.
+    /// The start of the owner of each space in the wanted cluster, if the space's id is unknown.
     wanted_prefix: Option<String>,
     space: Option<SpaceName>,
+    running: &'a RunningCluster,
     candidates: BTreeSet<Candidate>,
     /// The owners that may be meant, with those whose backups cannot be read.
     owners: BTreeSet<String>,
@@ -49,13 +53,11 @@ struct LatestSearch<'a> {
 /// Calls `fetch` with one backup after the other, newest first, until one can be read.
 pub(super) fn choose(
     arguments: &Restore,
-    settings: Option<&Settings>,
-    space: Option<SpaceName>,
-    cluster: Option<&str>,
+    wanted: Wanted<'_>,
     fetch: impl Fn(&Path) -> Result<ChosenBackup, CliError>,
 ) -> Result<ChosenBackup, CliError> {
-    let repository = source::repository(&arguments.from, settings)?;
-    let mut search = LatestSearch::new(arguments, settings, space, cluster, &*repository)?;
+    let repository = source::repository(&arguments.from, wanted.settings)?;
+    let mut search = LatestSearch::new(arguments, wanted, &*repository)?;
     // Each of these is newer than all remaining candidates.
     let mut failed = Vec::new();
     while let Some(Candidate { taken_at_ms, folder }) = search.take_newest()? {
@@ -87,7 +89,7 @@ pub(super) fn choose(
         failed.push(folder);
     }
     let location = arguments.from.clone();
-    let any = space.map_or("any region".to_owned(), |space| format!("space {space}"));
+    let any = wanted.space.map_or("any region".to_owned(), |space| format!("space {space}"));
     let owner = search.wanted.unwrap_or(any);
     if !(failed.is_empty() && search.unreadable.is_empty()) {
         let location = location.display();
@@ -130,9 +132,7 @@ fn owner(arguments: &Restore, cluster: &str, region: &str) -> String {
 impl<'a> LatestSearch<'a> {
     fn new(
         arguments: &'a Restore,
-        settings: Option<&Settings>,
-        space: Option<SpaceName>,
-        cluster: Option<&str>,
+        Wanted { settings, space, cluster, running, .. }: Wanted<'a>,
         repository: &'a dyn Repository,
     ) -> Result<Self, CliError> {
         // The region may be running during the restore of a table, so the id of a space is unknown.
@@ -141,8 +141,9 @@ impl<'a> LatestSearch<'a> {
             owner(arguments, settings.cluster.id.as_str(), settings.region.name.as_str())
         });
         let wanted = wanted.or_else(|| cluster.map(|cluster| owner(arguments, cluster, "")));
-        let wanted_prefix = settings.filter(|_| !is_known && !arguments.foreign).map(|settings| {
-            let id = settings.cluster.id.as_str();
+        let cluster =
+            settings.map(|settings| settings.cluster.id.as_str()).or(running.id.as_deref());
+        let wanted_prefix = cluster.filter(|_| !is_known && !arguments.foreign).map(|id| {
             format!("cluster \"{}+", id.split_once('+').map_or(id, |(cluster, _)| cluster))
         });
         let mut search = Self {
@@ -151,6 +152,7 @@ impl<'a> LatestSearch<'a> {
             wanted,
             wanted_prefix,
             space,
+            running,
             candidates: BTreeSet::new(),
             owners: BTreeSet::new(),
             unanswered: Vec::new(),
@@ -176,7 +178,7 @@ impl<'a> LatestSearch<'a> {
             Ok(manifest) => {
                 let owner =
                     owner(self.arguments, &manifest.cluster, manifest.author.region.as_str());
-                if self.wants(&owner) {
+                if self.wants(&owner) && !self.is_of_other_space(folder, &manifest.cluster, time)? {
                     let taken_at_ms = manifest.taken_at_ms;
                     self.candidates.insert(Candidate { taken_at_ms, folder: folder.to_owned() });
                     self.owners.insert(owner);
@@ -202,6 +204,35 @@ impl<'a> LatestSearch<'a> {
         self.wanted.as_deref().is_none_or(|wanted| wanted == owner)
             && self.wanted_prefix.as_deref().is_none_or(|prefix| owner.starts_with(prefix))
             && is_space(owner) == self.space.is_some()
+    }
+
+    /// Returns true if a backup of `cluster` is known to hold a space of another name. Fails only for an outage.
+    fn is_of_other_space(
+        &self,
+        folder: &str,
+        cluster: &str,
+        time: RetryTime,
+    ) -> Result<bool, BackupFault> {
+        let (Some(space), Some((_, id))) = (self.space, cluster.split_once('+')) else {
+            return Ok(false);
+        };
+        if self.wanted.is_some() {
+            return Ok(false);
+        }
+        if let Some(name) = self.running.names.get(id) {
+            return Ok(name != space.as_str());
+        }
+        match self.repository.placement(folder, time) {
+            Ok(Some(placement)) => Ok(placement.residency.space != space),
+            Err(outage @ BackupFault::Unavailable { .. }) => Err(outage),
+            // Only the name of a folder `spaces/NAME` is left as a sign.
+            Ok(None) | Err(_) => {
+                let from = &self.arguments.from;
+                let is_named =
+                    from.parent().is_some_and(|it| it.ends_with(Settings::SPACES_FOLDER));
+                Ok(is_named && !from.ends_with(space.as_str()))
+            }
+        }
     }
 
     fn may_be_newest(&self, folder: &str) -> bool {

@@ -11,8 +11,8 @@ use super::cluster_with_backups;
 use super::faults::set_key;
 use super::faulty_bucket::FaultyBucket;
 use super::schedule::{HOUR_S, alone, configured};
-use crate::spaces::{await_ready, create, directory, listed};
-use crate::support::{CliRun, LocalRegion, RegionClient, column};
+use crate::spaces::{await_ready, create, directory, listed, put_space};
+use crate::support::{CliRun, LocalRegion, RegionClient, column, eventually, item};
 
 /// Gives a space one item, whose value is `name`.
 fn fill(space: &RegionClient, name: &str) {
@@ -157,4 +157,41 @@ fn each_space_comes_from_its_own_bucket_into_a_database() {
     a.start_and_catch_up();
     assert_eq!(a.value("notes", "k"), 1);
     check(a, "eu");
+}
+
+#[test]
+fn a_backup_from_before_the_last_join_is_not_restored() {
+    let (mut cluster, root) = cluster_with_backups();
+    let [eu, _] = create("eu", [cluster.at("a"), cluster.at("b")]);
+    fill(&eu, "eu");
+    back_up_all(cluster.at("b"), &root.path().join("old")).expect(0);
+    // The region erases its own backups when it leaves.
+    let away = tempfile::tempdir().unwrap();
+    let kept = away.path().join("old");
+    fs::rename(root.path().join("spaces/eu/old"), &kept).unwrap();
+    for regions in [json!(["a"]), json!(["a", "b"])] {
+        put_space(cluster.at("a"), "eu", &json!({"regions": regions}));
+        eventually("the change is complete", || {
+            [cluster.at("a"), cluster.at("b")].into_iter().all(|region| {
+                let space = listed(region, "eu");
+                space["state"] == "active" && space["regions"] == regions
+            })
+        });
+    }
+    let new = root.path().join("new");
+    CliRun::at(cluster.at("b"), &["backup", new.to_str().unwrap()]).expect_notes();
+    fs::create_dir_all(root.path().join("spaces/eu")).unwrap();
+    fs::rename(kept, root.path().join("spaces/eu/old")).unwrap();
+
+    let b = cluster.at_mut("b");
+    b.kill_and_wipe();
+    let restored = restore(b, root.path(), &["--latest", "--all"]).expect_notes();
+    assert!(restored.errors.contains("before b last joined"), "{restored:?}");
+    restore(b, root.path(), &["--latest", "--space", "eu"]).expect(4);
+    b.start_and_catch_up();
+    let copy = await_ready(b, "eu");
+    eventually("b has the data of a", || {
+        copy.call("GET", &item("people", "ann"), None).status == 200
+    });
+    copy.put("people", "bo", 1);
 }
