@@ -12,10 +12,9 @@ use serde::{Deserialize, Serialize};
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_replication::space::Residency;
 
-use super::{BackupManifest, CACHE_BYTES, RestoreError, restoring};
-use crate::disk::{CopyOnWriteDisk, Disk};
+use super::{BackupManifest, RestoreError, verify};
+use crate::disk::Disk;
 use crate::records::small_file;
-use crate::state::{OpenMode, StateDatabase};
 
 pub(super) const FILE: &str = "placement";
 const HEAD: &str = "format = 1\n";
@@ -85,14 +84,12 @@ impl BackupPlacement {
 
     /// Takes the list from the state file of a backup of `default`. It reads that whole file, and changes nothing.
     pub fn from_state(folder: &Path, manifest: &BackupManifest) -> Result<Self, RestoreError> {
-        restoring::open_verified(folder, manifest)?;
-        let disk = CopyOnWriteDisk::unlocked(folder);
-        let state = StateDatabase::open(&disk, OpenMode::Existing, (CACHE_BYTES, false))?;
+        let (_, catalog) = verify(folder)?;
         Ok(Self {
             cluster: manifest.cluster.clone(),
             author: manifest.author,
             taken_at_ms: manifest.taken_at_ms,
-            residency: Residency::of_default(state.checkpoint()?.catalog.spaces()),
+            residency: Residency::of_default(catalog.spaces()),
         })
     }
 

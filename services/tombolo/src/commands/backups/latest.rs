@@ -17,6 +17,7 @@ use tombolo_storage::backup::RestoreError;
 use tombolo_storage::with_causes;
 
 pub(super) use self::running::RunningCluster;
+use super::choice::{ChosenBackup, Wanted};
 use super::source::{self, note_skipped};
 use super::spaces::is_space;
 use crate::cli::Restore;
@@ -49,35 +50,37 @@ struct LatestSearch<'a> {
     unreadable: Vec<String>,
 }
 
-/// Calls `restore_from` with one backup after the other, newest first, until one can be read.
-pub(super) fn restore(
+/// Calls `fetch` with one backup after the other, newest first, until one can be read.
+pub(super) fn choose(
     arguments: &Restore,
-    settings: Option<&Settings>,
-    space: Option<SpaceName>,
-    running: &RunningCluster,
-    mut restore_from: impl FnMut(&Path) -> Result<(), CliError>,
-) -> Result<(), CliError> {
-    let repository = source::repository(&arguments.from, settings)?;
-    let mut search = LatestSearch::new(arguments, settings, space, running, &*repository)?;
+    wanted: Wanted<'_>,
+    fetch: impl Fn(&Path) -> Result<ChosenBackup, CliError>,
+) -> Result<ChosenBackup, CliError> {
+    let repository = source::repository(&arguments.from, wanted.settings)?;
+    let mut search = LatestSearch::new(arguments, wanted, &*repository)?;
     // Each of these is newer than all remaining candidates.
     let mut failed = Vec::new();
     while let Some(Candidate { taken_at_ms, folder }) = search.take_newest()? {
         if !(failed.is_empty() && search.unreadable.is_empty()) {
             print_note(&plain(&format!("taking {folder}, the newest of the other backups")));
         }
-        let Err(error) = restore_from(&arguments.from.join(&folder)) else {
-            for (folder, fault) in &search.unanswered {
-                note_skipped(folder, fault);
+        let error = match fetch(&arguments.from.join(&folder)) {
+            Ok(mut backup) => {
+                for (folder, fault) in &search.unanswered {
+                    note_skipped(folder, fault);
+                }
+                let may_be_newer = |folder: &&String| {
+                    ScheduledName::parse(folder).is_none_or(|name| !name.is_before(taken_at_ms))
+                };
+                let newer = search.unreadable.iter().filter(may_be_newer).chain(&failed);
+                let unreadable: Vec<_> = newer.map(|folder| plain(folder)).collect();
+                if !unreadable.is_empty() {
+                    backup.shortfall =
+                        Some(CliError::OlderBackup { restored: plain(&folder), unreadable });
+                }
+                return Ok(backup);
             }
-            let may_be_newer = |folder: &&String| {
-                ScheduledName::parse(folder).is_none_or(|name| !name.is_before(taken_at_ms))
-            };
-            let newer = search.unreadable.iter().filter(may_be_newer).chain(&failed);
-            let unreadable: Vec<_> = newer.map(|folder| plain(folder)).collect();
-            if unreadable.is_empty() {
-                return Ok(());
-            }
-            return Err(CliError::OlderBackup { restored: plain(&folder), unreadable });
+            Err(error) => error,
         };
         let Some(cause) = unreadable_because(&error) else { return Err(error) };
         // A bucket that has begun to refuse everything is no fault of this backup.
@@ -86,7 +89,7 @@ pub(super) fn restore(
         failed.push(folder);
     }
     let location = arguments.from.clone();
-    let any = space.map_or("any region".to_owned(), |space| format!("space {space}"));
+    let any = wanted.space.map_or("any region".to_owned(), |space| format!("space {space}"));
     let owner = search.wanted.unwrap_or(any);
     if !(failed.is_empty() && search.unreadable.is_empty()) {
         let location = location.display();
@@ -129,9 +132,7 @@ fn owner(arguments: &Restore, cluster: &str, region: &str) -> String {
 impl<'a> LatestSearch<'a> {
     fn new(
         arguments: &'a Restore,
-        settings: Option<&Settings>,
-        space: Option<SpaceName>,
-        running: &'a RunningCluster,
+        Wanted { settings, space, cluster, running, .. }: Wanted<'a>,
         repository: &'a dyn Repository,
     ) -> Result<Self, CliError> {
         // The region may be running during the restore of a table, so the id of a space is unknown.
@@ -139,6 +140,7 @@ impl<'a> LatestSearch<'a> {
         let wanted = settings.filter(|_| is_known && !arguments.foreign).map(|settings| {
             owner(arguments, settings.cluster.id.as_str(), settings.region.name.as_str())
         });
+        let wanted = wanted.or_else(|| cluster.map(|cluster| owner(arguments, cluster, "")));
         let cluster =
             settings.map(|settings| settings.cluster.id.as_str()).or(running.id.as_deref());
         let wanted_prefix = cluster.filter(|_| !is_known && !arguments.foreign).map(|id| {

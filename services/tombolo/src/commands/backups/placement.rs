@@ -96,7 +96,11 @@ fn note_unknown(folder: &str, fault: &BackupFault) {
     print_note(&plain(&format!("warning: the list of spaces in {folder} is unknown: {fault}")));
 }
 
-fn compare(from: &Path, own: &Residency, newer: &BackupPlacement) -> Result<(), CliError> {
+pub(super) fn compare(
+    from: &Path,
+    own: &Residency,
+    newer: &BackupPlacement,
+) -> Result<(), CliError> {
     let change = |name| {
         let before = regions(own, name);
         let after = regions(&newer.residency, name);
