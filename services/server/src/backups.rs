@@ -12,6 +12,7 @@ mod connector;
 mod credentials;
 mod failure;
 mod listing;
+mod pieces;
 mod placements;
 mod repository;
 mod retry;
@@ -20,6 +21,7 @@ mod series;
 
 pub use self::bucket::{Bucket, DownloadError};
 pub(crate) use self::client::check_endpoints;
+pub use self::pieces::{FolderPieces, PieceSizes};
 pub use self::placements::read_placements;
 pub use self::repository::{BackupFault, LocalRepository, Repository};
 pub use self::retry::RetryTime;

@@ -7,7 +7,7 @@ mod upload;
 
 use std::fmt;
 use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::io::{self, Seek as _, Write as _};
 use std::path::Path;
 
 use anyhow::ensure;
@@ -15,6 +15,7 @@ use object_store::list::{PaginatedListOptions, PaginatedListStore as _};
 use object_store::path::Path as Key;
 use object_store::{GetOptions, ObjectStore as _, ObjectStoreExt as _};
 use tombolo_settings::{Backup, S3Url};
+use tombolo_storage::backup::archive::PieceName;
 use tombolo_storage::backup::{
     BackupManifest, BackupPlacement, MANIFEST_FILE, PLACEMENT_FILE, STATE_FILE, TOKEN_FILE,
 };
@@ -22,6 +23,7 @@ use tombolo_storage::backup::{
 use super::client::{S3Client, StopSignal};
 use super::failure::{BucketError, BucketErrorKind, if_found};
 use super::listing::Listing;
+use super::pieces::PieceSizes;
 use super::repository::{BackupFault, Repository, check_length};
 use super::retry::RetryTime;
 use super::series::ScheduledName;
@@ -101,22 +103,32 @@ impl Bucket {
         let length = self.state_bytes("", RetryTime::Long).map_err(BackupFault::from)?;
         check_length(&manifest, length)?;
         progress(0, length);
-        let key = self.key("", STATE_FILE);
         let mut file = File::create(local.join(STATE_FILE))?;
+        self.download_parts(&self.key("", STATE_FILE), length, &mut file, progress)?;
+        Ok(fs::write(local.join(MANIFEST_FILE), text)?)
+    }
+
+    fn download_parts(
+        &self,
+        key: &Key,
+        length: u64,
+        file: &mut File,
+        progress: &dyn Fn(u64, u64),
+    ) -> Result<(), DownloadError> {
         let count = length.div_ceil(PART_BYTES);
         for index in 0..count {
             let start = index * PART_BYTES;
             let end = length.min(start + PART_BYTES);
             let action = format!("download part {} of {count} of {key}", index + 1);
             let part = self.client.send(&action, RetryTime::Long, async |attempt| {
-                let part = attempt.store.get_range(&key, start..end).await?;
+                let part = attempt.store.get_range(key, start..end).await?;
                 ensure!(part.len() as u64 == end - start, "the answer has the wrong length");
                 Ok(part)
             });
             file.write_all(&part.map_err(BackupFault::from)?)?;
             progress(end, length);
         }
-        Ok(fs::write(local.join(MANIFEST_FILE), text)?)
+        Ok(())
     }
 
     /// Lists the folders and files directly below `folder`. It leaves out the keys that no request can name.
@@ -224,6 +236,37 @@ impl Repository for Bucket {
         BackupPlacement::parse(&text).map(Some).map_err(|error| BackupFault::Unreadable {
             cause: format!("cannot read {}: {error}", self.key(folder, PLACEMENT_FILE)),
         })
+    }
+
+    fn tokens(&self, folder: &str) -> Result<Option<Vec<u8>>, BackupFault> {
+        Ok(self.read_optional(folder, TOKEN_FILE, RetryTime::Long)?)
+    }
+
+    fn pieces(&self, folder: &str, time: RetryTime) -> Result<PieceSizes, BackupFault> {
+        let files = self.list(folder, time)?.files.into_iter();
+        Ok(files.filter_map(|(file, bytes)| Some((PieceName::parse(&file)?, bytes))).collect())
+    }
+
+    /// A piece of several parts goes through a temporary file, which ends with its reader.
+    fn open_piece(
+        &self,
+        folder: &str,
+        name: PieceName,
+        bytes: u64,
+    ) -> io::Result<Box<dyn io::Read + Send>> {
+        let file = name.to_string();
+        if bytes <= PART_BYTES {
+            let content = self.read(folder, &file, RetryTime::Long).map_err(BackupFault::from)?;
+            return Ok(Box::new(io::Cursor::new(content.ok_or(io::ErrorKind::NotFound)?)));
+        }
+        let mut copy = tempfile::tempfile()?;
+        let copied = self.download_parts(&self.key(folder, &file), bytes, &mut copy, &|_, _| {});
+        copied.map_err(|error| match error {
+            DownloadError::Backup(fault) => io::Error::from(fault),
+            DownloadError::Copy(error) => error,
+        })?;
+        copy.rewind()?;
+        Ok(Box::new(copy))
     }
 
     fn remove(&self, folder: &str) -> anyhow::Result<()> {

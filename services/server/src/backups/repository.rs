@@ -5,12 +5,14 @@ use std::io;
 use std::path::Path;
 
 use anyhow::Context as _;
+use tombolo_storage::backup::archive::PieceName;
 use tombolo_storage::backup::{
     BackupManifest, BackupPlacement, MANIFEST_FILE, ManifestError, PLACEMENT_FILE, RestoreError,
     STATE_FILE, TOKEN_FILE,
 };
 
 use super::RetryTime;
+use super::pieces::{self, PieceSizes};
 
 /// The reason why a folder gives no backup.
 #[derive(Debug, thiserror::Error)]
@@ -79,6 +81,20 @@ pub trait Repository {
         time: RetryTime,
     ) -> Result<Option<BackupPlacement>, BackupFault>;
 
+    /// Reads the file of tokens of a folder, if it has one.
+    fn tokens(&self, folder: &str) -> Result<Option<Vec<u8>>, BackupFault>;
+
+    /// Lists the pieces of a folder's archive.
+    fn pieces(&self, folder: &str, time: RetryTime) -> Result<PieceSizes, BackupFault>;
+
+    /// Opens a piece that was listed with the length `bytes`. Fails with `NotFound` if it is gone.
+    fn open_piece(
+        &self,
+        folder: &str,
+        name: PieceName,
+        bytes: u64,
+    ) -> io::Result<Box<dyn io::Read + Send>>;
+
     /// Checks that the other files can be read, and the state file's length. Only a restore checks their content.
     fn check_files(&self, folder: &str, manifest: &BackupManifest) -> Result<(), BackupFault>;
 
@@ -145,6 +161,31 @@ impl Repository for LocalRepository<'_> {
         let path = self.0.join(folder);
         BackupPlacement::read(&path)
             .map_err(|error| BackupFault::of_file(&path.join(PLACEMENT_FILE), &error))
+    }
+
+    fn tokens(&self, folder: &str) -> Result<Option<Vec<u8>>, BackupFault> {
+        let path = self.0.join(folder).join(TOKEN_FILE);
+        match fs::read(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            read => read.map(Some).map_err(|error| BackupFault::of_file(&path, &error)),
+        }
+    }
+
+    fn pieces(&self, folder: &str, _: RetryTime) -> Result<PieceSizes, BackupFault> {
+        let path = self.0.join(folder);
+        pieces::list_directory(&path).map_err(|error| match error.kind() {
+            io::ErrorKind::NotFound => BackupFault::Unfinished,
+            _ => BackupFault::of_file(&path, &error),
+        })
+    }
+
+    fn open_piece(
+        &self,
+        folder: &str,
+        name: PieceName,
+        _: u64,
+    ) -> io::Result<Box<dyn io::Read + Send>> {
+        Ok(Box::new(File::open(self.0.join(folder).join(name.to_string()))?))
     }
 
     fn remove(&self, folder: &str) -> anyhow::Result<()> {
