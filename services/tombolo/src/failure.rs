@@ -4,8 +4,10 @@ use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use tombolo_causality::RegionId;
 use tombolo_files::{NamedFileError, TextPosition};
 use tombolo_region::{ForkRecoveryError, RegionRestoreError};
+use tombolo_replication::space::SpaceName;
 use tombolo_server::unshipped::UnshippedError;
 use tombolo_settings::SettingsError;
 use tombolo_storage::backup::RestoreError;
@@ -112,6 +114,13 @@ pub(crate) enum CliError {
         unreadable.join(", ")
     )]
     OlderBackup { restored: String, unreadable: Vec<String> },
+    #[error(
+        "{} has an old list of spaces, so nothing was restored; by the backup that {region} took at {taken_at}, {}. \
+         Restore that backup (with --foreign in another region), or pass --old-placement to undo the change",
+        from.display(),
+        changes.join("; ")
+    )]
+    OldPlacement { from: PathBuf, region: String, taken_at: String, changes: Vec<String> },
     /// A server of an import answered with an error.
     #[error("{url} refused {what}: {error}")]
     RedisRefused { url: String, what: String, error: String },
@@ -153,6 +162,17 @@ pub(crate) enum CliError {
         "the text {key:?} exceeds the region's memory bound; export with --whole, or raise region.memory_bytes_max"
     )]
     TextExceedsMemory { key: String },
+    #[error(
+        "{} is from before {region} last joined the space {space}, so its members would refuse it; {region} gets \
+         their data without a backup. If all copies are lost, pass --old-placement",
+        from.display()
+    )]
+    BeforeJoin { from: PathBuf, region: RegionId, space: SpaceName },
+    #[error("the spaces named above have no backup; the other backups are complete")]
+    PartialBackup {
+        /// The largest exit code of the failures.
+        code: u8,
+    },
     /// Backups cannot be listed or read.
     #[error(transparent)]
     Repository(anyhow::Error),
@@ -265,8 +285,10 @@ impl CliError {
             | Self::LeftOut
             | Self::WouldLeaveOut
             | Self::OlderBackup { .. }
+            | Self::OldPlacement { .. }
             | Self::RedisRefused { .. }
             | Self::TableExists { .. }
+            | Self::BeforeJoin { .. }
             | Self::SpaceExists { .. }
             | Self::UnsafeChanges { .. }
             | Self::FolderExists { .. }
@@ -295,6 +317,7 @@ impl CliError {
                 _ => 4,
             },
             Self::PartialLoad { code, .. }
+            | Self::PartialBackup { code }
             | Self::PartialDryRun { code, .. }
             | Self::Stopped { code, .. }
             | Self::NotMovedBack { code }

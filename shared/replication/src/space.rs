@@ -15,6 +15,7 @@ mod members;
 mod name;
 pub mod placement;
 mod refusal;
+mod residency;
 #[cfg(test)]
 mod tests;
 
@@ -25,6 +26,7 @@ pub use self::goal::{SpaceGoal, WitnessGoal};
 pub use self::members::{MemberFacts, MemberStep};
 pub use self::name::{SpaceId, SpaceName, SpaceNameError};
 pub use self::refusal::SpaceRefusal;
+pub use self::residency::{Residency, SpaceResidency};
 
 /// The spaces of a cluster, without `default`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -184,6 +186,17 @@ impl Space {
     /// Returns the copy of `region`.
     pub fn copy(&self, region: RegionId) -> Option<SpaceCopy> {
         self.copies.iter().copied().find(|copy| copy.region == region)
+    }
+
+    /// Returns true if `region` runs a copy.
+    pub fn is_run_by(&self, region: RegionId) -> bool {
+        self.copy(region).is_some_and(|copy| copy.state.runs())
+    }
+
+    /// Returns this space with `region` as its only member. A member never begins without data, as a founder may.
+    pub(crate) fn alone_in(&self, region: RegionId, since: u64) -> Self {
+        let copies = vec![SpaceCopy { region, state: CopyState::Member, since }];
+        Self { founders: vec![region], copies, witness: None, ..self.clone() }
     }
 
     /// Returns the regions that take the requests of applications.

@@ -30,7 +30,13 @@ fn options() -> StoreOptions {
 
 fn same_region() -> RestoreOptions {
     let incarnation = Incarnation(2);
-    RestoreOptions { region: None, allows_foreign: false, incarnation, store: options() }
+    RestoreOptions {
+        region: None,
+        allows_foreign: false,
+        spaces: Vec::new(),
+        incarnation,
+        store: options(),
+    }
 }
 
 /// Builds a region with every kind of data, half in the state file and half in the overlay.
@@ -272,7 +278,7 @@ fn a_half_restored_directory_does_not_open() {
         let to = tempfile::tempdir().unwrap();
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(to.path()).unwrap());
         let failing: Arc<dyn Disk> = Arc::new(FailingDisk::after(Arc::clone(&disk), calls));
-        let installed = restoring::install(&state, &manifest, &identity, &failing, &options());
+        let installed = restoring::install(&state, &manifest, &identity, &failing, &same_region());
         drop(failing);
         let mode = Identity::read(&*disk).unwrap().map_or(OpenMode::Create, |_| OpenMode::Existing);
         let has_state = disk.exists(FILE).unwrap();
@@ -287,6 +293,22 @@ fn a_half_restored_directory_does_not_open() {
         calls += 1;
     }
     assert!(half > 10, "{half}");
+}
+
+#[test]
+fn a_second_restore_replaces_an_unfinished_one_and_keeps_the_spaces() {
+    let (backup, manifest, view) = backup();
+    assert_eq!(verify(backup.path()).unwrap(), (manifest.clone(), (**view.catalog()).clone()));
+    let to = tempfile::tempdir().unwrap();
+    let copy = to.path().join("spaces/1");
+    fs::create_dir_all(&copy).unwrap();
+    restore(backup.path(), to.path(), &same_region()).unwrap();
+    fs::write(to.path().join(restoring::MARKER), "").unwrap();
+    fs::write(to.path().join(FILE), "half").unwrap();
+    restore(backup.path(), to.path(), &same_region()).unwrap();
+    let restored = open(to.path()).0.overlay.views().load_full();
+    assert_eq!(restored.digest(None).unwrap(), (manifest.digest, manifest.items));
+    assert!(copy.exists());
 }
 
 /// Fills the disk after each mutating call in turn.

@@ -1,5 +1,7 @@
 //! Tests online backups and restores.
 
+mod all;
+mod buckets;
 mod faults;
 mod faulty_bucket;
 mod s3;
