@@ -58,10 +58,12 @@ pub(super) fn folders(root: &Path, space: SpaceName, region: Option<&Settings>) 
 /// Returns the places that may hold the backup of `space` that has the same name as `backup` of `default`.
 ///
 /// A name may have several parts, such as `2030/monday`. So any directory above `backup` may be the region's.
+/// The longest name comes first, because `monday` may be another backup.
 pub(super) fn namesakes(backup: &Path, space: SpaceName, region: &Settings) -> Vec<PathBuf> {
     let depth = if source::is_url(backup) { 1 } else { usize::MAX };
     let mut places = Vec::new();
-    for root in backup.ancestors().skip(1).take(depth) {
+    let roots: Vec<_> = backup.ancestors().skip(1).take(depth).collect();
+    for root in roots.into_iter().rev() {
         let Ok(name) = backup.strip_prefix(root) else { continue };
         let folders = folders(root, space, Some(region)).into_iter();
         // Only a backup with a name of one part is ever uploaded.

@@ -11,7 +11,7 @@ use super::cluster_with_backups;
 use super::faults::set_key;
 use super::faulty_bucket::FaultyBucket;
 use super::schedule::{HOUR_S, alone, configured};
-use crate::spaces::{await_ready, create, directory, listed, put_space};
+use crate::spaces::{await_ready, await_space, create, directory, listed, put_space};
 use crate::support::{CliRun, LocalRegion, RegionClient, column, eventually, item};
 
 /// Gives a space one item, whose value is `name`.
@@ -88,6 +88,7 @@ fn in_another_cluster_each_space_begins_alone_or_is_named() {
     let [eu, _] = create("eu", [cluster.at("a"), cluster.at("b")]);
     fill(&eu, "eu");
     create("far", [cluster.at("c")]);
+    await_space(cluster.at("a"), "far", "/state", "active");
     let monday = root.path().join("2030/monday");
     let taken = back_up_all(cluster.at("a"), &monday).expect_notes().json();
     assert_eq!(
