@@ -229,7 +229,7 @@ fn a_read_error_is_not_reported_as_damage() {
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(to.path()).unwrap());
     let identity = Identity { cluster: CLUSTER.into(), replica: author() };
     let state = UnreadableSource { len_bytes: manifest.state_bytes };
-    let refused = restoring::install(&state, &manifest, &identity, &disk, &options());
+    let refused = restoring::install(&state, &manifest, &identity, &disk, &same_region());
     assert!(matches!(refused, Err(RestoreError::Unreadable(_))), "{refused:?}");
 }
 
