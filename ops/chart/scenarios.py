@@ -60,6 +60,7 @@ def values(_: Kubelet) -> None:
         (render("backup.s3MachineRole=true"), 'S3_MACHINE_ROLE", value: "true"', "INTERVAL_S"),
         (render("tls.secret=a,env.TOMBOLO__TLS__CA_FILE=/own"), "/own", "ca.crt"),
         (render("restore.from=/a,restore.foreign=true"), "--foreign", "--latest"),
+        (render("restore.from=/a,restore.oldPlacement=true"), "--old-placement", "--foreign"),
         (render("restore.from=/a,restore.node=1"), "restore.node must", "StatefulSet"),
         (render("restore.form=/a"), "form", "StatefulSet"),
         (render("backup.enabled=true"), 'INTERVAL_S", value: "86400"', "BACKUP__KEEP"),

@@ -79,6 +79,8 @@ restore:
   space: ""
   # Accept a backup of another region or cluster.
   foreign: false
+  # Accept a backup although a newer one gives a space other regions.
+  oldPlacement: false
   # With a database, the number of the pod whose volume has the backup.
   node: 0
 

@@ -40,6 +40,9 @@ spec:
         {{- if .Values.restore.foreign }}
         - --foreign
         {{- end }}
+        {{- if .Values.restore.oldPlacement }}
+        - --old-placement
+        {{- end }}
   volumes:
     {{- include "tombolo.volumes" . | nindent 4 }}
     - { name: data, persistentVolumeClaim: { claimName: {{ include "tombolo.restoreClaim" . }} } }
