@@ -177,6 +177,24 @@ fn a_scheduled_backup_is_overdue_after_two_intervals() {
 }
 
 #[test]
+fn a_backup_with_an_old_list_is_reported_if_it_is_scheduled_or_the_newest() {
+    let region = |time: &str, is_backed_up: bool, is_scheduled: bool| {
+        json!({
+            "last_backup_at": format!("2030-01-09T{time}:00.000Z"),
+            "backup_placement": {"version": 1, "is_backed_up": is_backed_up, "is_scheduled": is_scheduled},
+        })
+    };
+    let beside_newer = |older: &Value| {
+        after(&[("/0/region", &region("11:00", true, false)), ("/1/region", older)])
+    };
+    let problem =
+        "b has no backup with the present list of spaces, so a restore would undo a change";
+    assert_eq!(after(&[("/1/region", &region("10:00", false, false))]), problem);
+    assert_eq!(beside_newer(&region("10:00", false, true)), problem);
+    assert_eq!(beside_newer(&region("10:00", false, false)), "");
+}
+
+#[test]
 fn a_failing_direction_a_cut_link_and_a_dead_region_are_told_apart() {
     let refused =
         |ms| json!({"state": "down", "breaker": "open", "reason": "refused", "last_heard_ms": ms});

@@ -7,6 +7,7 @@ mod listeners;
 mod memory;
 mod operators;
 mod outsiders;
+mod placement;
 mod residency;
 mod supervisor;
 mod witness;

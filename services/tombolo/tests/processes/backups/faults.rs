@@ -147,6 +147,7 @@ fn a_store_without_checksums_still_gets_backups() {
     wait_until_finished(a);
     assert_eq!(bucket.requests("content-md5"), 1);
     assert_eq!(bucket.requests("x-amz-checksum"), 0);
+    assert!(bucket.state().objects.keys().any(|key| key.ends_with("/placement")));
 }
 
 #[test]

@@ -36,7 +36,8 @@ fn run(region: &LocalRegion, backups: &Path, code: i32, line: &str) -> CliRun {
 /// A manual backup is refused while a scheduled one runs.
 fn await_schedules(region: &LocalRegion) {
     eventually("both spaces have a backup", || {
-        region.log().matches("scheduled backup finished").count() == 2
+        let reports = [region.describe(), region.in_space("eu").describe()];
+        reports.iter().all(|report| report["backup_placement"]["is_backed_up"] == true)
     });
 }
 
