@@ -50,6 +50,7 @@ pub(crate) use self::operators::{
 pub(crate) use self::resolvers::{Install, ResolversArgs, ResolversSubcommand};
 pub(crate) use self::setup::{Doctor, Init, StorageCheck, StorageInit};
 pub(crate) use self::simulate::Simulate;
+pub(crate) use self::space::{SpaceScope, SpaceSource};
 pub(crate) use self::spaces::{SpaceGoalArgs, SpaceWaitArgs, SpacesArgs, SpacesSubcommand};
 pub(crate) use self::strategy::{Failover, StrategyArgs};
 pub(crate) use self::tables::{Alter, Apply, Define, SchemaArgs, TablesArgs, TablesSubcommand};
@@ -130,6 +131,8 @@ pub(crate) enum CliCommand {
     /// With --back, make planned switchovers to the declared homes, as after a rolling restart.
     Failover(Failover),
     /// List, pause, resume and resync the replication links to other regions.
+    ///
+    /// It covers all spaces that the region holds, unless --space names one.
     Links(LinksArgs),
     /// List, add and remove the regions of the cluster.
     Members(MembersArgs),
@@ -143,7 +146,8 @@ pub(crate) enum CliCommand {
     Resolvers(ResolversArgs),
     /// Compare the region's data with every other region, and repair differences.
     ///
-    /// Exits with 4 if anything differed, and with 1 if a region could not be compared.
+    /// It covers all spaces, unless --space names one. Exits with 4 if anything differed, and with 1 if a region
+    /// could not be compared.
     Verify,
     /// List the region's latest data comparisons with other regions, newest first.
     Verifications,

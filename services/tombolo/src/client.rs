@@ -8,6 +8,7 @@ mod problem;
 mod resource;
 mod session;
 mod space;
+mod space_list;
 mod token;
 
 use std::path::PathBuf;
@@ -28,6 +29,7 @@ pub(crate) use self::problem::ProblemReply;
 pub(crate) use self::resource::RestTarget;
 pub(crate) use self::session::{CliSession, SessionSource};
 use self::space::SpaceRoutes;
+pub(crate) use self::space_list::SpaceList;
 pub(crate) use self::token::TokenSource;
 use crate::cli::ClientArgs;
 use crate::failure::CliError;
@@ -39,6 +41,7 @@ pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_mins(2);
 /// The largest accepted response: a page of a scan, plus the longest value.
 pub(crate) const ANSWER_BYTES_MAX: u64 = 64 << 20;
 
+const REGION: &str = "tombolo-region";
 const SESSION: &str = "tombolo-session";
 const SESSION_LOST: &str = "tombolo-session-lost";
 const WARNING: &str = "tombolo-warning";
@@ -122,10 +125,10 @@ impl<'a> RestCall<'a> {
         Self { is_read: true, ..self }
     }
 
-    /// Sends the request to `space`, whichever the command has chosen, and without a session.
+    /// Sends the request to `space`, whichever the command has chosen, and without a session. `None` keeps the choice.
     #[must_use]
-    pub(crate) fn in_space(self, space: SpaceName) -> Self {
-        Self { space: Some(space), ..self }
+    pub(crate) fn in_space(self, space: impl Into<Option<SpaceName>>) -> Self {
+        Self { space: space.into(), ..self }
     }
 
     /// Accepts a response of up to `answer_bytes_max`.
@@ -149,6 +152,8 @@ pub(crate) struct RestReply {
     pub(crate) body: String,
     /// The `Tombolo-Warning` headers.
     pub(crate) warnings: Vec<String>,
+    /// The region that received the request.
+    region: Option<String>,
     url: String,
 }
 
@@ -296,6 +301,8 @@ impl CliClient {
         })?;
         let warnings = response.headers().get_all(WARNING).iter();
         let warnings = warnings.map(|text| String::from_utf8_lossy(text.as_bytes()).into_owned());
-        Ok(RestReply { status, body, warnings: warnings.collect(), url })
+        let region = response.headers().get(REGION).and_then(|name| name.to_str().ok());
+        let region = region.map(str::to_owned);
+        Ok(RestReply { status, body, warnings: warnings.collect(), region, url })
     }
 }

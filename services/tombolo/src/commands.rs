@@ -1,5 +1,6 @@
 //! Dispatches the commands that call a region or work on its data directory, and reports their failures.
 
+mod all_spaces;
 mod audit;
 mod backups;
 mod certs;
@@ -40,6 +41,7 @@ pub(crate) use self::init::Placement;
 use crate::cli::{CliCommand, ClientArgs, OutputFormat};
 use crate::client::CliClient;
 use crate::failure::CliError;
+use crate::omitted_spaces;
 use crate::output::Printer;
 
 #[derive(Debug)]
@@ -64,6 +66,9 @@ pub(crate) fn run(options: &ClientArgs, command: &CliCommand) -> ExitCode {
 fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
     let client = CliClient::new(options, load::JOBS)?;
     let mut cx = CommandContext { options, client, printer: Printer::new(options.output) };
+    if let Some(note) = omitted_spaces::before(command, options, &cx.client) {
+        cx.printer.pin_note(note);
+    }
     let result = match command {
         CliCommand::Init(arguments) => init::run(&mut cx, arguments),
         CliCommand::Doctor(arguments) => doctor::run(&mut cx, arguments),
@@ -108,6 +113,11 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
         | CliCommand::Completions { .. } => Ok(()),
     };
     let flushed = cx.printer.flush().map_err(CliError::Output);
+    let has_printed =
+        |it: &CliError| matches!(it, CliError::Reported { .. }) || it.is_broken_pipe();
+    if result.as_ref().err().is_none_or(has_printed) {
+        omitted_spaces::print_after(command, options, &cx.client);
+    }
     // Save the session even if the command failed halfway.
     let saved = cx.client.session().save();
     // A closed pipe is no failure, so it must hide none.

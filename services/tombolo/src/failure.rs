@@ -81,6 +81,20 @@ pub(crate) enum CliError {
         /// The largest exit code of the failures.
         code: u8,
     },
+    /// A command for all spaces has failed in some. The causes are already printed.
+    #[error("the command failed in the {spaces}")]
+    FailedInSpaces {
+        spaces: String,
+        /// The largest exit code of the failures.
+        code: u8,
+    },
+    #[error(
+        "this covers only the space default, and cannot tell whether there are others: {cause}"
+    )]
+    SpacesUnlisted { cause: String },
+    /// Tables cannot move, because their new home does not hold their space.
+    #[error("{detail}")]
+    HomeOutsideSpace { detail: String },
     #[error("this region's release knows no declared homes; complete the upgrade first")]
     NoDeclaredHomes,
     /// An explained call would be refused. The reason is already printed.
@@ -262,6 +276,7 @@ impl CliError {
             Self::Refused(problem) if problem.code() == Some("allowance_exhausted") => 5,
             Self::Refused(ProblemReply { status: 400..=499, .. })
             | Self::Different { .. }
+            | Self::HomeOutsideSpace { .. }
             | Self::LeftOut
             | Self::WouldLeaveOut
             | Self::OlderBackup { .. }
@@ -298,6 +313,7 @@ impl CliError {
             | Self::PartialDryRun { code, .. }
             | Self::Stopped { code, .. }
             | Self::NotMovedBack { code }
+            | Self::FailedInSpaces { code, .. }
             | Self::Reported { code } => *code,
             _ => 1,
         }

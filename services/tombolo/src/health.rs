@@ -7,8 +7,10 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use tombolo_bodies::spaces::SpacesBody;
 use tombolo_replication::space::SpaceName;
 use tombolo_server::{READY, load_settings, url};
+use tombolo_settings::Settings;
 use ureq::Agent;
 
 use crate::cli::HealthArgs;
@@ -20,13 +22,36 @@ pub(crate) fn run(arguments: &HealthArgs, space: Option<SpaceName>) -> anyhow::R
     let settings = load_settings(arguments.config.as_deref())?;
     let name = settings.region.name;
     let prefix = space.map(|space| format!("/spaces/{space}")).unwrap_or_default();
-    let url = url(settings.tls.admin, dialled(settings.listen.admin)) + &prefix + "/readyz";
-    probe(&url, Duration::from_millis(arguments.timeout_ms.into()))
-        .with_context(|| format!("{name} is not {READY} at {url}"))?;
+    let url = admin_url(&settings) + &prefix + "/readyz";
+    probe(&url, arguments).with_context(|| format!("{name} is not {READY} at {url}"))?;
     writeln!(LossyStdout, "{name} is {READY}").context("cannot write to standard output")
 }
 
-fn probe(url: &str, timeout: Duration) -> anyhow::Result<()> {
+/// Returns the spaces beside `default` that the region holds.
+///
+/// Their names need a token, if tokens are on. Without the names, the data directory still shows that there are some.
+pub(crate) fn held_spaces(arguments: &HealthArgs) -> Result<Vec<String>, CliError> {
+    let settings = load_settings(arguments.config.as_deref()).map_err(CliError::Settings)?;
+    if !settings.security.tokens
+        && let Ok(body) = probe(&(admin_url(&settings) + "/v1/spaces"), arguments)
+        && let Ok(SpacesBody { spaces }) = serde_json::from_slice(&body)
+    {
+        let further = spaces.into_iter().filter(|space| space.id.is_some() && !space.is_dropped());
+        let held = further.filter(|space| space.here.role == "member");
+        return Ok(held.map(|space| space.name).collect());
+    }
+    let copies = settings.region.data_dir.join(Settings::SPACES_FOLDER).read_dir();
+    let has_copies = copies.is_ok_and(|mut entries| entries.next().is_some());
+    Ok(Vec::from_iter(has_copies.then(|| "the region's other spaces".to_owned())))
+}
+
+fn admin_url(settings: &Settings) -> String {
+    url(settings.tls.admin, dialled(settings.listen.admin))
+}
+
+/// Returns the body of a successful answer.
+fn probe(url: &str, arguments: &HealthArgs) -> anyhow::Result<Vec<u8>> {
+    let timeout = Duration::from_millis(arguments.timeout_ms.into());
     let config = Agent::config_builder()
         .http_status_as_error(false)
         .proxy(None)
@@ -39,7 +64,7 @@ fn probe(url: &str, timeout: Duration) -> anyhow::Result<()> {
     if !status.is_success() {
         bail!("{}", CliError::Refused(ProblemReply::read(status.as_u16(), body)));
     }
-    Ok(())
+    Ok(body)
 }
 
 /// Returns the address at which this machine reaches a listener.

@@ -20,11 +20,13 @@ const CHARS_MAX: usize = 60;
 pub(crate) struct Printer {
     pub(crate) format: OutputFormat,
     out: BufWriter<Stdout>,
+    /// A remark that returns after each clearing of the screen.
+    pinned: Option<String>,
 }
 
 impl Printer {
     pub(crate) fn new(format: OutputFormat) -> Self {
-        Self { format, out: BufWriter::new(io::stdout()) }
+        Self { format, out: BufWriter::new(io::stdout()), pinned: None }
     }
 
     pub(crate) fn is_terminal(&self) -> bool {
@@ -44,9 +46,20 @@ impl Printer {
         grid.write(&mut self.out)
     }
 
+    /// Prints a remark to standard error, now and after each clearing of the screen.
+    pub(crate) fn pin_note(&mut self, note: String) {
+        print_note(&note);
+        self.pinned = Some(note);
+    }
+
     /// Clears the screen of a terminal.
     pub(crate) fn clear(&mut self) -> io::Result<()> {
-        self.out.write_all(b"\x1b[H\x1b[2J")
+        self.out.write_all(b"\x1b[H\x1b[2J")?;
+        if let Some(note) = self.pinned.as_ref().filter(|_| io::stderr().is_terminal()) {
+            self.out.flush()?;
+            print_note(note);
+        }
+        Ok(())
     }
 
     pub(crate) fn flush(&mut self) -> io::Result<()> {

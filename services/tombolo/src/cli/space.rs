@@ -1,25 +1,63 @@
+//! Each command states its [`SpaceScope`], so none leaves out a space unnoticed.
+//!
 //! A command that ignored `--space` would act on other data than its user means. So it refuses the option.
+
+use std::path::Path;
 
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _};
 
-use super::{Cli, CliCommand, TokensArgs, TokensSubcommand};
+use super::{
+    Cli, CliCommand, HealthArgs, MembersSubcommand, ResolversSubcommand, TablesSubcommand,
+    TokensSubcommand,
+};
+use crate::client::Address;
+
+/// The spaces that a command works in without `--space`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum SpaceScope<'a> {
+    /// It concerns no space.
+    None,
+    /// It works on one thing that its arguments name, such as a table. It looks for that in `default`.
+    One,
+    /// It covers all spaces.
+    All,
+    /// It covers `default`, and names the other spaces on standard error.
+    Default(SpaceSource<'a>),
+}
+
+/// The place where a command learns of the spaces that it omits.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum SpaceSource<'a> {
+    /// These admin listeners, or else that of `--admin-url`.
+    Admin(&'a [Address]),
+    /// These listeners, or else that of `--url`. The user may not reach an admin listener.
+    Api(&'a [Address]),
+    /// The region on this machine, which is asked without a token.
+    Probe(&'a HealthArgs),
+    /// The stored data of the region that has this settings file.
+    Storage(&'a Path),
+    /// The sections of this settings file that name a database.
+    Sections(&'a Path),
+    /// The data that the command itself opens or writes. It names the spaces in its own report.
+    Command,
+}
 
 impl Cli {
     /// Reads the parsed arguments, and keeps the space only for a command that uses it.
     pub(crate) fn checked(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let mut cli = Self::from_arg_matches(matches)?;
-        if cli.command.takes_space() {
-            return Ok(cli);
-        }
-        // A shell exports the variable for its client commands, and also runs others.
+        let takes_space = !matches!(cli.command.space_scope(), SpaceScope::None);
         if matches.value_source("space") != Some(ValueSource::CommandLine) {
-            cli.asking.space = None;
+            // A shell exports the variable for its client commands, and also runs others.
+            if !takes_space || matches!(cli.command, CliCommand::Health(_) | CliCommand::Demo(_)) {
+                cli.asking.space = None;
+            }
             return Ok(cli);
         }
         let cause = match cli.command {
-            CliCommand::Health(_) | CliCommand::Demo(_) => return Ok(cli),
+            _ if takes_space => return Ok(cli),
             CliCommand::Tokens(_) => "tokens belong to the cluster, and a grant names its spaces",
             _ => "it does not work within one space",
         };
@@ -30,41 +68,90 @@ impl Cli {
 }
 
 impl CliCommand {
-    fn takes_space(&self) -> bool {
-        matches!(
-            self,
-            Self::Audit(_)
-                | Self::Backup(_)
-                | Self::Backups(_)
-                | Self::Changes(_)
-                | Self::Conflicts(_)
-                | Self::Counts
-                | Self::Delete(_)
-                | Self::Doctor(_)
-                | Self::Export(_)
-                | Self::ExportUnshipped(_)
-                | Self::Failover(_)
-                | Self::Get(_)
-                | Self::Import(_)
-                | Self::Links(_)
-                | Self::Members(_)
-                | Self::Patch(_)
-                | Self::Put(_)
-                | Self::RecoverFork(_)
-                | Self::Regions(_)
-                | Self::Resolvers(_)
-                | Self::Restore(_)
-                | Self::Scan(_)
-                | Self::Settings
-                | Self::StorageCheck(_)
-                | Self::StorageInit(_)
-                | Self::Tables(_)
-                | Self::Tokens(TokensArgs { action: Some(TokensSubcommand::Explain(_)), .. })
-                | Self::Transact(_)
-                | Self::Verifications
-                | Self::Verify
-                | Self::Watch(_)
-        )
+    /// The matches have no wildcard, so a new command must choose.
+    pub(crate) fn space_scope(&self) -> SpaceScope<'_> {
+        let from_admin = SpaceScope::Default(SpaceSource::Admin(&[]));
+        let from_api = SpaceScope::Default(SpaceSource::Api(&[]));
+        match self {
+            Self::Certs(_)
+            | Self::Completions { .. }
+            | Self::Init(_)
+            | Self::Man { .. }
+            | Self::Serve(_)
+            | Self::Simulate(_)
+            | Self::Spaces(_)
+            | Self::TestCluster => SpaceScope::None,
+            Self::Delete(_)
+            | Self::Demo(_)
+            | Self::Export(_)
+            | Self::Get(_)
+            | Self::Import(_)
+            | Self::Patch(_)
+            | Self::Put(_)
+            | Self::Scan(_)
+            | Self::Transact(_) => SpaceScope::One,
+            Self::Changes(changes) if changes.table.is_some() => SpaceScope::One,
+            Self::Conflicts(it) if it.table.is_some() || it.action.is_some() => SpaceScope::One,
+            Self::Failover(it) if it.from.is_none() && !it.back => SpaceScope::One,
+            Self::Backups(_)
+            | Self::Doctor(_)
+            | Self::Failover(_)
+            | Self::Links(_)
+            | Self::Verify => SpaceScope::All,
+            Self::Audit(_) | Self::Counts | Self::Settings | Self::Verifications => from_admin,
+            Self::Changes(_) | Self::Conflicts(_) => from_api,
+            Self::Regions(regions) => SpaceScope::Default(SpaceSource::Api(&regions.urls)),
+            Self::Watch(watch) => SpaceScope::Default(SpaceSource::Admin(&watch.urls)),
+            Self::Health(health) => SpaceScope::Default(SpaceSource::Probe(health)),
+            Self::RecoverFork(fork) => SpaceScope::Default(SpaceSource::Storage(&fork.config)),
+            Self::StorageInit(init) => SpaceScope::Default(SpaceSource::Storage(&init.config)),
+            Self::StorageCheck(check) => match &check.config {
+                Some(file) => SpaceScope::Default(SpaceSource::Sections(file)),
+                None => SpaceScope::One,
+            },
+            Self::Backup(_) | Self::ExportUnshipped(_) | Self::Restore(_) => {
+                SpaceScope::Default(SpaceSource::Command)
+            }
+            Self::Members(members) => match &members.action {
+                Some(MembersSubcommand::Remove { .. }) => SpaceScope::All,
+                None
+                | Some(
+                    MembersSubcommand::List
+                    | MembersSubcommand::Add { .. }
+                    | MembersSubcommand::Promote,
+                ) => from_admin,
+            },
+            Self::Resolvers(resolvers) => match &resolvers.action {
+                None | Some(ResolversSubcommand::List) => from_admin,
+                Some(
+                    ResolversSubcommand::Show { .. }
+                    | ResolversSubcommand::Rehearse { .. }
+                    | ResolversSubcommand::Install(_)
+                    | ResolversSubcommand::Delete { .. },
+                ) => SpaceScope::One,
+            },
+            Self::Tables(tables) => match &tables.action {
+                None | Some(TablesSubcommand::List) => from_api,
+                Some(
+                    TablesSubcommand::Show { .. }
+                    | TablesSubcommand::Indexes { .. }
+                    | TablesSubcommand::Define(_)
+                    | TablesSubcommand::Alter(_)
+                    | TablesSubcommand::Apply(_)
+                    | TablesSubcommand::Drop { .. },
+                ) => SpaceScope::One,
+            },
+            Self::Tokens(tokens) => match &tokens.action {
+                Some(TokensSubcommand::Explain(_)) => SpaceScope::One,
+                None
+                | Some(
+                    TokensSubcommand::List
+                    | TokensSubcommand::Create(_)
+                    | TokensSubcommand::Revoke { .. }
+                    | TokensSubcommand::Recover { .. },
+                ) => SpaceScope::None,
+            },
+        }
     }
 }
 

@@ -62,7 +62,7 @@ pub(crate) struct Failover {
     /// A leader-follower table.
     #[arg(required_unless_present_any = ["from", "back"])]
     pub(crate) table: Option<String>,
-    /// Move all tables whose home is this region.
+    /// Move all tables whose home is this region: in all spaces, unless --space names one.
     #[arg(long, value_name = "REGION", conflicts_with = "table", requires = "to")]
     pub(crate) from: Option<String>,
     /// The region that becomes the new home.

@@ -2,52 +2,53 @@
 
 mod advice;
 mod back;
+mod from;
 mod restore;
 
 use std::collections::BTreeSet;
 
 use serde_json::json;
-use tombolo_bodies::homes::{FailoverBody, HomeBody, StrandedWriteBody};
+use tombolo_bodies::homes::{HomeBody, StrandedWriteBody};
 
-use super::CommandContext;
+use self::from::MoveFrom;
+use super::{CommandContext, all_spaces};
 use crate::cli::{Failover, OutputFormat};
 use crate::client::{RestCall, RestTarget};
 use crate::failure::CliError;
 use crate::output::{Grid, brief, plain};
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(), CliError> {
-    let Failover { table, from, to, back, dry_run, unplanned, force, restore } = arguments;
+    let Failover { table, from, to, back, dry_run, force, restore, .. } = arguments;
     if *back {
-        return back::run(cx, arguments).map_err(|failure| advice::add(cx, arguments, failure));
+        let moved = back::run(cx, arguments);
+        return moved.map_err(|failure| advice::add(cx, arguments, None, failure));
+    }
+    if let Some(from) = from {
+        return all_spaces::run(cx, &MoveFrom { from, arguments });
     }
     let admin = cx.options.admin();
-    let kind = if *unplanned || *force { "unplanned" } else { "planned" };
-    let home = |table| RestTarget::table(table).segment("home");
-    let call = match (table, to) {
-        (Some(table), None) => RestCall::new("GET", &admin, home(table)),
-        (Some(table), Some(to)) => {
+    let home = RestTarget::table(table.as_deref().unwrap_or_default()).segment("home");
+    let call = match to {
+        None => RestCall::new("GET", &admin, home),
+        Some(to) => {
+            let kind = kind(arguments);
             let body = json!({"region": to, "kind": kind, "dry_run": dry_run, "force": force});
-            RestCall::new("POST", &admin, home(table)).json(body.to_string())
-        }
-        (None, _) => {
-            let body =
-                json!({"from": from, "to": to, "kind": kind, "dry_run": dry_run, "force": force});
-            RestCall::new("POST", &admin, RestTarget::at("/v1/failover")).json(body.to_string())
+            RestCall::new("POST", &admin, home).json(body.to_string())
         }
     };
-    let reply = cx.client.send(call).map_err(|failure| advice::add(cx, arguments, failure))?;
+    let reply =
+        cx.client.send(call).map_err(|failure| advice::add(cx, arguments, None, failure))?;
     if let Some(change) = restore {
         return restore::run(cx, reply.read()?, change);
     }
     if cx.printer.format == OutputFormat::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
-    let reigns =
-        if table.is_some() { vec![reply.read()?] } else { reply.read::<FailoverBody>()?.tables };
-    if let (Some(from), []) = (from, &*reigns) {
-        return Ok(cx.printer.line(&format!("no table has {} as its home", plain(from)))?);
-    }
-    Ok(write(&reigns, *dry_run, cx.printer.out())?)
+    Ok(write(&[reply.read()?], *dry_run, cx.printer.out())?)
+}
+
+fn kind(arguments: &Failover) -> &'static str {
+    if arguments.unplanned || arguments.force { "unplanned" } else { "planned" }
 }
 
 fn write(reigns: &[HomeBody], dry_run: bool, out: &mut impl std::io::Write) -> std::io::Result<()> {

@@ -1,12 +1,15 @@
-//! `tombolo links` lists, pauses, resumes and resyncs a region's links.
+//! `tombolo links` lists, pauses, resumes and resyncs a region's links. Each space has links of its own.
 
 use tombolo_bodies::links::{BreakerBody, BreakerTransitionBody, LinkBody, LinksBody};
+use tombolo_findings::format::list;
+use tombolo_replication::space::SpaceName;
 
 use super::CommandContext;
-use crate::cli::{LinksArgs, LinksSubcommand, OutputFormat};
+use super::all_spaces::{self, FurtherSpace, Purpose, SpaceCommand, SpaceOutcome};
+use crate::cli::{LinksArgs, LinksSubcommand};
 use crate::client::{Address, CliClient, RestCall, RestReply, RestTarget};
 use crate::failure::CliError;
-use crate::output::{Grid, plain};
+use crate::output::{Grid, Printer, plain};
 
 pub(super) const COLUMNS: [&str; 7] =
     ["PEER", "STATE", "LAG MS", "RTT MS", "PENDING", "BREAKER", "REASON"];
@@ -59,33 +62,81 @@ pub(super) fn read(reply: &RestReply) -> Result<Vec<LinkBody>, CliError> {
 }
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &LinksArgs) -> Result<(), CliError> {
-    let admin = cx.options.admin();
-    let act = |peer: &str, action| {
-        let resource = RestTarget::at("/v1/links").segment(peer).segment(action);
-        cx.client.send(RestCall::new("POST", &admin, resource).json(""))
-    };
-    let (reply, is_list) = match arguments.action.as_ref().unwrap_or(&LinksSubcommand::List) {
-        LinksSubcommand::List | LinksSubcommand::Breakers | LinksSubcommand::History => {
-            (fetch(&cx.client, &admin)?, true)
+    all_spaces::run(cx, arguments.action.as_ref().unwrap_or(&LinksSubcommand::List))
+}
+
+/// Returns the peer of an action, and the action's word in the path.
+fn action(command: &LinksSubcommand) -> Option<(&str, &'static str)> {
+    match command {
+        LinksSubcommand::List | LinksSubcommand::Breakers | LinksSubcommand::History => None,
+        LinksSubcommand::Pause { peer } => Some((peer, "pause")),
+        LinksSubcommand::Resume { peer } => Some((peer, "resume")),
+        LinksSubcommand::Resync { peer } => Some((peer, "resync")),
+    }
+}
+
+impl SpaceCommand for LinksSubcommand {
+    fn purpose(&self) -> Purpose {
+        if action(self).is_some() { Purpose::Change } else { Purpose::Report }
+    }
+
+    fn send(
+        &self,
+        cx: &CommandContext<'_>,
+        space: Option<SpaceName>,
+    ) -> Result<RestReply, CliError> {
+        let admin = cx.options.admin();
+        let links = RestTarget::at("/v1/links");
+        let call = match action(self) {
+            Some((peer, word)) => {
+                RestCall::new("POST", &admin, links.segment(peer).segment(word)).json("")
+            }
+            None => RestCall::new("GET", &admin, links),
+        };
+        cx.client.send(call.in_space(space))
+    }
+
+    fn visit(
+        &self,
+        cx: &CommandContext<'_>,
+        space: &FurtherSpace<'_>,
+    ) -> Result<SpaceOutcome, CliError> {
+        if action(self).is_some_and(|(peer, _)| space.listed.copy(peer).is_none()) {
+            return Ok(SpaceOutcome::Unconcerned);
         }
-        LinksSubcommand::Pause { peer } => (act(peer, "pause")?, false),
-        LinksSubcommand::Resume { peer } => (act(peer, "resume")?, false),
-        LinksSubcommand::Resync { peer } => (act(peer, "resync")?, false),
-    };
-    if cx.printer.format == OutputFormat::Json {
-        return Ok(cx.printer.line(&reply.body)?);
+        // An outsider would pass the call to a member, whose links the operator does not mean.
+        if !space.is_local {
+            let regions = list(&space.listed.regions);
+            let reason = format!("this region has no links in it; it is held by {regions}");
+            return Ok(SpaceOutcome::Omitted(reason));
+        }
+        match self.send(cx, Some(space.name)) {
+            // The peer has not joined yet, or has left.
+            Err(CliError::Refused(problem)) if problem.code() == Some("no_such_peer") => {
+                Ok(SpaceOutcome::Omitted(problem.to_string()))
+            }
+            sent => sent.map(SpaceOutcome::Answered),
+        }
     }
-    let links = if is_list { read(&reply)? } else { vec![reply.read()?] };
-    match arguments.action {
-        Some(LinksSubcommand::Breakers) => return Ok(cx.printer.grid(&mut breakers(&links))?),
-        Some(LinksSubcommand::History) => return Ok(cx.printer.grid(&mut history(&links))?),
-        _ => {}
+
+    fn print(
+        &self,
+        printer: &mut Printer,
+        reply: &RestReply,
+        _: Option<SpaceName>,
+    ) -> Result<(), CliError> {
+        let links = if action(self).is_some() { vec![reply.read()?] } else { read(reply)? };
+        match self {
+            Self::Breakers => return Ok(printer.grid(&mut breakers(&links))?),
+            Self::History => return Ok(printer.grid(&mut history(&links))?),
+            _ => {}
+        }
+        let mut grid = Grid::new(COLUMNS);
+        for link in links {
+            grid.row(row(&link));
+        }
+        Ok(printer.grid(&mut grid)?)
     }
-    let mut grid = Grid::new(COLUMNS);
-    for link in links {
-        grid.row(row(&link));
-    }
-    Ok(cx.printer.grid(&mut grid)?)
 }
 
 fn breakers(links: &[LinkBody]) -> Grid<6> {

@@ -20,6 +20,7 @@ use self::cluster::ReportedCluster;
 use super::CommandContext;
 use crate::cli::{ExportUnshipped, OutputFormat};
 use crate::failure::CliError;
+use crate::omitted_spaces;
 use crate::output::{plain, print_note, with_spinner};
 use crate::stored_spaces::StoredSpaces;
 
@@ -36,7 +37,9 @@ pub(super) fn run(
     let region = region.ok_or_else(|| CliError::NoRegionData { place: place.clone() })?;
     let refused = RefusedWrites::read(&*region.files).map_err(|error| failed(&place, error))?;
     let mut members = ReportedCluster::ask(&cx.client, cx.options.admin(), &region, refused)?;
-    members.warnings.extend(omitted_spaces(&region));
+    if cx.options.space.is_none() {
+        members.warnings.extend(other_copies(&region));
+    }
 
     let mut write = || export(&region, &mut members, cx.printer.out());
     // A spinner would mix with lines on the same terminal.
@@ -52,16 +55,13 @@ pub(super) fn run(
 }
 
 /// Returns a warning if the region has copies of other spaces. Their writes would be deleted with its data.
-fn omitted_spaces(region: &StoppedRegion) -> Option<String> {
+fn other_copies(region: &StoppedRegion) -> Option<String> {
     let own = region.identity.replica.region;
     let spaces = region.view.catalog().spaces().live();
     let held =
         spaces.filter(|space| space.copy(own).is_some_and(|copy| copy.state != CopyState::Erased));
     let names: Vec<_> = held.map(|space| space.name.to_string()).collect();
-    let names = names.join(", ");
-    (!names.is_empty()).then(|| {
-        format!("this covers only the space default, and not {names}; repeat it with --space")
-    })
+    omitted_spaces::describe(&names, omitted_spaces::REPEAT)
 }
 
 /// Opens the region's data, and names its place.

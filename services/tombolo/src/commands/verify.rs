@@ -4,12 +4,16 @@
 use tombolo_bodies::convergence::{
     ComparedRegionBody, PastVerificationBody, VerificationBody, VerificationsBody,
 };
+use tombolo_replication::space::SpaceName;
 
+use super::all_spaces::{self, Purpose, SpaceCommand};
 use super::{CommandContext, reports};
-use crate::cli::OutputFormat;
-use crate::client::{RestCall, RestTarget};
+use crate::client::{RestCall, RestReply, RestTarget};
 use crate::failure::CliError;
-use crate::output::{Grid, plain};
+use crate::output::{Grid, Printer, plain};
+
+/// The comparison of one space. If the asked region is an outsider, a member compares itself with the others.
+struct Verify;
 
 /// Returns true if anything differed, even if it was repaired.
 fn differs(peer: &ComparedRegionBody) -> bool {
@@ -35,31 +39,42 @@ fn row(peer: &ComparedRegionBody) -> [String; 7] {
 }
 
 pub(super) fn run(cx: &mut CommandContext<'_>) -> Result<(), CliError> {
-    let admin = cx.options.admin();
-    let call =
-        RestCall::new("POST", &admin, RestTarget::at("/v1/verify")).json("").without_timeout();
-    let reply = cx.client.send(call)?;
-    let VerificationBody { regions } = reply.read()?;
-    match cx.printer.format {
-        OutputFormat::Json => cx.printer.line(&reply.body)?,
-        OutputFormat::Table => {
-            let names = [
-                "REGION",
-                "IDENTICAL",
-                "COMPARED",
-                "REPAIRED",
-                "UNREPAIRED",
-                "IN FLIGHT",
-                "REASON",
-            ];
-            let mut grid = Grid::new(names);
-            for region in &regions {
-                grid.row(row(region));
-            }
-            cx.printer.grid(&mut grid)?;
-        }
+    all_spaces::run(cx, &Verify)
+}
+
+impl SpaceCommand for Verify {
+    fn purpose(&self) -> Purpose {
+        Purpose::Report
     }
-    verdict(&regions)
+
+    fn send(
+        &self,
+        cx: &CommandContext<'_>,
+        space: Option<SpaceName>,
+    ) -> Result<RestReply, CliError> {
+        let admin = cx.options.admin();
+        let call = RestCall::new("POST", &admin, RestTarget::at("/v1/verify")).in_space(space);
+        cx.client.send(call.json("").without_timeout())
+    }
+
+    fn print(
+        &self,
+        printer: &mut Printer,
+        reply: &RestReply,
+        _: Option<SpaceName>,
+    ) -> Result<(), CliError> {
+        let names =
+            ["REGION", "IDENTICAL", "COMPARED", "REPAIRED", "UNREPAIRED", "IN FLIGHT", "REASON"];
+        let mut grid = Grid::new(names);
+        for region in &reply.read::<VerificationBody>()?.regions {
+            grid.row(row(region));
+        }
+        Ok(printer.grid(&mut grid)?)
+    }
+
+    fn verdict(&self, reply: &RestReply) -> Result<(), CliError> {
+        verdict(&reply.read::<VerificationBody>()?.regions)
+    }
 }
 
 pub(super) fn history(cx: &mut CommandContext<'_>) -> Result<(), CliError> {

@@ -1,7 +1,9 @@
 //! Tests spaces. `region.in_space("eu")` is a client below the prefix.
 
+mod all_spaces;
 mod backups;
 mod changes;
+mod every_command;
 mod list;
 mod listeners;
 mod memory;

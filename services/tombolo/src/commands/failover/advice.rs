@@ -4,6 +4,7 @@
 use tombolo_bodies::problem::ProblemBody;
 use tombolo_bodies::tables::TablesBody;
 use tombolo_findings::{ClusterStatus, Finding, refused_move};
+use tombolo_replication::space::SpaceName;
 
 use crate::cli::Failover;
 use crate::client::{RestCall, RestTarget};
@@ -11,14 +12,19 @@ use crate::commands::CommandContext;
 use crate::failure::CliError;
 use crate::output::plain;
 
-/// Adds the operator's next step to a failure, if there is one.
-pub(super) fn add(cx: &CommandContext<'_>, arguments: &Failover, failure: CliError) -> CliError {
+/// Adds the operator's next step to a failure, if there is one. `space` overrides that of the command.
+pub(super) fn add(
+    cx: &CommandContext<'_>,
+    arguments: &Failover,
+    space: Option<SpaceName>,
+    failure: CliError,
+) -> CliError {
     let advice = match (&failure, &arguments.to) {
         (CliError::Unreachable { .. }, _) => {
             Some("If that region is down, ask another one with --url or --admin-url.".to_owned())
         }
         (CliError::Refused(problem), Some(to)) if problem.status == 503 && !arguments.force => {
-            problem.body().and_then(|refusal| match examine(cx, arguments, to, refusal) {
+            problem.body().and_then(|refusal| match examine(cx, arguments, space, to, refusal) {
                 Ok(finding) => finding.as_ref().map(describe),
                 Err(cause) => Some(format!("The cluster's state is unknown: {cause}")),
             })
@@ -34,11 +40,13 @@ pub(super) fn add(cx: &CommandContext<'_>, arguments: &Failover, failure: CliErr
 fn examine(
     cx: &CommandContext<'_>,
     arguments: &Failover,
+    space: Option<SpaceName>,
     to: &str,
     refusal: &ProblemBody,
 ) -> Result<Option<Finding>, CliError> {
     let admin = cx.options.admin().or_https_if(cx.options.ca.is_some());
-    let get = |path| cx.client.send(RestCall::new("GET", &admin, RestTarget::at(path)));
+    let get =
+        |path| cx.client.send(RestCall::new("GET", &admin, RestTarget::at(path)).in_space(space));
     let status = ClusterStatus::gathered(get("/v1/cluster")?.read()?, admin.to_string());
     let mut tables = get("/v1/tables")?.read::<TablesBody>()?.tables;
     tables.retain(|table| match &arguments.table {

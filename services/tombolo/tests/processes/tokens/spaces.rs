@@ -102,6 +102,15 @@ fn check_operators(a: &LocalRegion) {
             assert_refused(&call(method, path), 403, "forbidden");
         }
     }
+    let operator = create(a, "--scopes operate");
+    let run = |line: &str| {
+        CliRun::at(a, &line.split(' ').chain(["--token", &operator]).collect::<Vec<_>>())
+    };
+    for line in ["links", "verify"] {
+        assert!(run(line).expect_notes().errors.contains("omits the space eu"), "{line}");
+    }
+    assert!(run("failover --from a --to a").expect(4).errors.contains("space eu: "));
+    run("failover --from a --to a --space default").expect(0);
     let mut scraper = client(a.admin, &create(a, "--scopes monitor"));
     assert!(scraper.call("GET", "/metrics", None).unwrap().text().contains(r#"space="eu""#));
     assert_refused(&scraper.call("GET", "/spaces/eu/v1/counts", None).unwrap(), 403, "forbidden");
