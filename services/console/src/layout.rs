@@ -183,6 +183,17 @@ impl Layout<'_> {
         self.cx.space_console(space) + &section.unwrap_or(NavSection::Overview).path()
     }
 
+    /// The spaces that a page of `default` leaves out, if an operator could take it for the whole cluster.
+    fn omitted_spaces(&self) -> Vec<&str> {
+        use NavSection::{Audit, Convergence, Failover, Links, Members};
+        let is_of_operator =
+            matches!(self.page.section, Some(Links | Failover | Convergence | Members | Audit));
+        if !is_of_operator || !self.cx.is_default() {
+            return Vec::new();
+        }
+        self.spaces.iter().map(String::as_str).filter(|name| *name != DEFAULT_SPACE).collect()
+    }
+
     fn current(&self) -> &'static str {
         self.page.section.map_or("", NavSection::name)
     }

@@ -85,6 +85,11 @@ impl Context {
         self.command(&["spaces", "alter"]).arg(self.space()).option("--regions", regions.join(","))
     }
 
+    /// Returns true if a command for links or for a comparison needs `--space default` to do what this console does.
+    pub(crate) async fn is_default_of_several(&self) -> bool {
+        self.is_default() && self.space_names().await.len() > 1
+    }
+
     /// The spaces to which the viewer can switch. The page Spaces says why if the list cannot be read.
     pub(crate) async fn space_names(&self) -> Vec<String> {
         let SpacesBody { spaces } = self.get("/v1/spaces").await.unwrap_or_default();

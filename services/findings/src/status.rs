@@ -212,6 +212,15 @@ impl ClusterStatus {
         self.command_at(&self.own, words)
     }
 
+    /// Keeps in this space a command that would cover all. In a space beside `default`, the finding adds the name.
+    pub(crate) fn confine(&self, command: ShellCommand) -> ShellCommand {
+        if self.is_default() && self.other_spaces().next().is_some() {
+            command.option("--space", DEFAULT_SPACE)
+        } else {
+            command
+        }
+    }
+
     /// The subcommand `words`, addressed to `region`.
     pub(crate) fn command_at(&self, region: &str, words: &[&str]) -> ShellCommand {
         match self.report(region).and_then(|report| report.admin_url.as_deref()) {

@@ -34,6 +34,7 @@ struct LinksPage<'a> {
     links: Vec<LinkBody>,
     /// The reason why the region's links are unknown.
     fault: Option<String>,
+    names_default: bool,
 }
 
 #[derive(Template)]
@@ -49,6 +50,8 @@ struct LinkControl<'a> {
     action: LinkOperation,
     at: &'a str,
     peer: &'a str,
+    /// True if its command needs `--space default`.
+    names_default: bool,
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
@@ -57,7 +60,8 @@ pub(super) async fn show(cx: &Context) -> PageResult {
         Err(Error::Unreachable(fault)) => (Vec::new(), Some(fault)),
         Err(error) => return Err(error),
     };
-    let page = LinksPage { cx, regions: cx.members().await?, links, fault };
+    let names_default = cx.is_default_of_several().await;
+    let page = LinksPage { cx, regions: cx.members().await?, links, fault, names_default };
     let interval = if cx.shown() == cx.region() { Duration::ZERO } else { Duration::from_secs(1) };
     Ok(Rendered::page(NavSection::Links, "Links", &page)?.live_every(interval))
 }
@@ -71,8 +75,9 @@ pub(super) async fn confirm_pause(cx: &Context) -> PageResult {
     }
     let TablesBody { tables } = cx.get("/v1/tables").await?;
     let impact = PauseImpact::new(&status, [at, peer], &tables);
-    let page =
-        PausePage { cx, control: LinkControl { action: LinkOperation::Pause, at, peer }, impact };
+    let names_default = cx.is_default_of_several().await;
+    let control = LinkControl { action: LinkOperation::Pause, at, peer, names_default };
+    let page = PausePage { cx, control, impact };
     Rendered::page(NavSection::Links, format!("Pause the link from {at} to {peer}?"), &page)
         .map(Rendered::live)
 }
@@ -123,7 +128,8 @@ impl LinkOperation {
 
 impl LinkControl<'_> {
     fn command(&self, cx: &Context) -> ShellCommand {
-        cx.command_at(self.at, &["links", &self.action.word()]).arg(self.peer)
+        let command = cx.command_at(self.at, &["links", &self.action.word()]).arg(self.peer);
+        if self.names_default { command.option("--space", cx.space()) } else { command }
     }
 }
 
@@ -131,8 +137,9 @@ impl LinksPage<'_> {
     fn controls<'a>(&'a self, link: &'a LinkBody) -> Vec<LinkControl<'a>> {
         let shown = self.cx.shown();
         let other = link.peer.as_str();
-        let near = |action| LinkControl { action, at: shown, peer: other };
-        let far = |action| LinkControl { action, at: other, peer: shown };
+        let names_default = self.names_default;
+        let near = |action| LinkControl { action, at: shown, peer: other, names_default };
+        let far = |action| LinkControl { action, at: other, peer: shown, names_default };
         match link.state() {
             LinkState::Paused if link.is_paused_here() => vec![near(LinkOperation::Resume)],
             LinkState::Paused => vec![far(LinkOperation::Resume)],

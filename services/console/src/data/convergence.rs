@@ -91,7 +91,10 @@ pub(super) async fn show(cx: &Context) -> PageResult {
     let names = Table::names(cx).await?;
     let tables = choices(names, cx.param("table").unwrap_or_default());
     let compares_at_once = digests::are_cheap(cx).await?;
-    let command = cx.command(&["verify"]);
+    let mut command = cx.command(&["verify"]);
+    if cx.is_default_of_several().await {
+        command = command.option("--space", cx.space());
+    }
     let overview =
         ConvergencePage { cx, tables, compares_at_once, is_running, page, faults, command };
     Rendered::page(NavSection::Convergence, "Convergence", &overview).map(Rendered::live)

@@ -51,3 +51,21 @@ fn the_overview_covers_the_local_spaces_and_forgets_their_reports() {
         assert!(mock.calls.lock().unwrap().iter().all(|call| !call.target.contains("/spaces/eu")));
     });
 }
+
+#[test]
+fn an_operator_s_page_names_the_spaces_that_it_omits() {
+    run(async {
+        let mock = Mock::healthy();
+        let page = async |path: &str| text(mock.request(path, None).await);
+        let alone = page("/console/links").await;
+        assert!(!alone.contains("omitted-spaces") && !alone.contains("--space"));
+
+        let spaces = json!([listed("default", OWN), listed("eu", "eu-west")]);
+        mock.edit(OWN, "spaces", |list| list["spaces"] = spaces);
+        assert_has(
+            &page("/console/links").await,
+            &["omitted-spaces", "spaces/eu/console/links", "links pause eu-west --space default"],
+        );
+        assert_has(&page("/console/failover").await, &["spaces/eu/console/failover"]);
+    });
+}

@@ -91,7 +91,7 @@ fn failover_from(
     let remedies = if homed.len() > TABLES_OFFERED {
         let command = status.command(&["failover"]).option("--from", home).option("--to", to);
         let command = command.flag(if is_forced { "--force" } else { "--unplanned" });
-        vec![Remedy { action: RemedyAction::FailOverAll, command }]
+        vec![Remedy { action: RemedyAction::FailOverAll, command: status.confine(command) }]
     } else {
         let kind = |table| if needs_force(table) { "forced" } else { "unplanned" };
         homed.iter().map(|&table| failover(status, table, to, kind(table))).collect()

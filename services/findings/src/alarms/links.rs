@@ -154,7 +154,7 @@ fn of_pause(status: &ClusterStatus, from: &str, link: &LinkBody) -> Finding {
         title: format!("The link from {from} to {} is paused", with_city(status, peer)),
         remedies: vec![Remedy {
             action: RemedyAction::Resume { at: at.into(), peer: other.into() },
-            command: status.command_at(at, &["links", "resume"]).arg(other),
+            command: status.confine(status.command_at(at, &["links", "resume"]).arg(other)),
         }],
         ..Finding::warning(
             Check::Replication,

@@ -3,7 +3,6 @@
 //! Each step of a rolling restart leaves such tables, and scripts run the doctor between the steps. So the finding
 //! is only a notice.
 
-use tombolo_bodies::spaces::DEFAULT_SPACE;
 use tombolo_bodies::tables::TableBody;
 
 use crate::alarms::homes::is_fit;
@@ -19,11 +18,7 @@ pub(super) fn check(status: &ClusterStatus, table: &TableBody) -> Option<Finding
     if !is_fit(status.report(declared)?.current()?) || status.is_lost(home) {
         return None;
     }
-    let mut command = status.command(&["failover", "--back"]).arg(name);
-    if status.is_default() && status.other_spaces().next().is_some() {
-        // The command would otherwise move the tables of that name in all spaces.
-        command = command.option("--space", DEFAULT_SPACE);
-    }
+    let command = status.confine(status.command(&["failover", "--back"]).arg(name));
     let action =
         RemedyAction::FailOver { table: name.clone(), to: declared.to_owned(), kind: "planned" };
     let problem =

@@ -72,6 +72,17 @@ fn a_shared_finding_keeps_the_command_of_each_space() {
 }
 
 #[test]
+fn a_remedy_for_default_acts_in_no_other_space() {
+    let mut cluster = listing(&[listed("x")]);
+    let link = &mut cluster["regions"][0]["links"]["links"][0];
+    link["state"] = json!("paused");
+    link["reason"] = json!("paused here");
+    let Survey { alarms, .. } = Survey::new(&status(cluster), &[], &[examined("x", |_| {})]);
+    let remedy = "`tombolo links resume b --space default --admin-url http://h:2`";
+    assert!(alarms.iter().any(|alarm| alarm.remedy().contains(remedy)), "{alarms:#?}");
+}
+
+#[test]
 fn a_failed_copy_explains_its_missing_link() {
     let mut cluster = listing(&[listed("x")]);
     let others = [examined("x", |space| lose(space, "c"))];
