@@ -20,6 +20,7 @@ mod pipelining;
 mod redis;
 mod relay;
 mod shutdown;
+mod slots;
 mod space_dispatcher;
 mod tunnel;
 mod unsent;
@@ -30,6 +31,8 @@ use std::net::TcpListener;
 use std::sync::Arc;
 
 use actix_server::{Server, ServerHandle};
+use futures_util::FutureExt as _;
+use futures_util::future::join;
 use tokio::sync::Mutex;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -46,6 +49,7 @@ pub use self::file_budget::UNAUTHENTICATED_DIVISOR;
 use self::listener::server;
 use self::node::NodeRelay;
 use self::shutdown::Shutdown;
+use self::slots::Slots;
 pub use self::space_dispatcher::{ServedRegion, SpaceDispatcher};
 use self::tunnel::Tunnels;
 use crate::access::Access;
@@ -78,7 +82,8 @@ pub struct Servers {
     /// The connections of this node to holders, by listener.
     dialled: [Arc<Connections>; 2],
     shutdown: Shutdown,
-    /// The task that ends the streams of copies that stop serving.
+    slots: [Arc<Slots>; 2],
+    /// The task that follows the list of spaces. It ends the streams of former copies, and sets the limits of `slots`.
     watcher: JoinHandle<()>,
     shared: SharedParts,
     supervisor: Supervisor,
@@ -89,6 +94,7 @@ impl Servers {
     pub fn open(process: &Process, settings: &Settings, listeners: Listeners) -> io::Result<Self> {
         let budget = FileBudget::for_process(settings)?;
         let connections_max = [budget.api, budget.admin];
+        let slots = connections_max.map(Slots::new);
         let mut bound = settings.clone();
         bound.listen.api = listeners.api.local_addr()?;
         bound.listen.admin = listeners.admin.local_addr()?;
@@ -99,36 +105,22 @@ impl Servers {
         let shared = SharedParts {
             dispatchers: Arc::downgrade(&dispatchers),
             access: Arc::new(Access::new(settings)?),
-            connections: connections_max.map(Connections::new),
+            connections: slots.each_ref().map(|slots| Arc::clone(&slots.connections)),
             admin_address: admin.local_addr()?,
             traces: Arc::new(Traces::start(settings)),
         };
-        let [api_connections, admin_connections] = &shared.connections;
+        let [api_slots, admin_slots] = &slots;
         let http = &settings.http;
         let servers = [
-            server(
-                api,
-                redis,
-                &dispatchers,
-                ListenerKind::Api,
-                http,
-                budget.workers,
-                api_connections,
-            )?,
-            server(
-                admin,
-                Vec::new(),
-                &dispatchers,
-                ListenerKind::Admin,
-                http,
-                1,
-                admin_connections,
-            )?,
+            server(api, redis, &dispatchers, ListenerKind::Api, http, budget.workers, api_slots)?,
+            server(admin, Vec::new(), &dispatchers, ListenerKind::Admin, http, 1, admin_slots)?,
         ];
         let handles = servers.each_ref().map(Server::handle);
         let supervisor = Supervisor::default();
         let tasks = servers.map(|server| tokio::spawn(supervisor.essential("HTTP server", server)));
-        let watcher = Arc::clone(&dispatchers).end_streams_of_former_copies();
+        let streams = Arc::clone(&dispatchers).end_streams_of_former_copies();
+        let limits = budget.follow_spaces(Arc::clone(&dispatchers.tunnels), slots.clone());
+        let watcher = join(streams, limits).map(drop);
         let watcher = tokio::spawn(supervisor.essential("gate", watcher));
         Ok(Self {
             handles,
@@ -136,6 +128,7 @@ impl Servers {
             dispatchers,
             dialled: connections_max.map(Connections::new),
             shutdown,
+            slots,
             watcher,
             shared,
             supervisor,
@@ -178,6 +171,10 @@ impl Servers {
     /// Stops accepting connections, ends all streams, finishes running requests and flushes their traces.
     pub async fn stop(&self) -> io::Result<()> {
         self.watcher.abort();
+        // A server would wait for a withheld slot as for a running request.
+        for slots in &self.slots {
+            slots.set_limit(slots.count);
+        }
         self.shutdown.begin();
         for api in self.dispatchers.all().iter().filter_map(|dispatcher| dispatcher.api.load_full())
         {
@@ -207,7 +204,6 @@ pub fn serve_witness(
     let mut dispatchers =
         Dispatchers::new(&Tunnels::new(&process, settings.clone(), Shutdown::default(), [0, 0]));
     dispatchers.witness = Some(witness);
-    let connections = Connections::new(WITNESS_CONNECTIONS_MAX);
     server(
         listener,
         Vec::new(),
@@ -215,6 +211,6 @@ pub fn serve_witness(
         ListenerKind::Admin,
         &settings.http,
         1,
-        &connections,
+        &Slots::new(WITNESS_CONNECTIONS_MAX),
     )
 }

@@ -51,7 +51,7 @@ impl Usage {
             None => *counted = None,
             Some(own) if counted.as_ref().is_some_and(|it| it.belongs_to(own)) => {}
             Some(own) => {
-                let limit = ReachedLimit::Connections(own.limit);
+                let limit = ReachedLimit::Connections(own.limit());
                 let retry_after = Duration::ZERO;
                 *counted = Some(own.try_open().ok_or(Problem::Limited { limit, retry_after })?);
             }

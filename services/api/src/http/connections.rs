@@ -17,7 +17,7 @@ use super::upstream::Upstreams;
 #[derive(Debug)]
 pub(crate) struct Connections {
     /// The most concurrent connections. At a listener, further ones wait to be accepted.
-    pub(crate) limit: usize,
+    limit: AtomicUsize,
     open: AtomicUsize,
 }
 
@@ -136,7 +136,16 @@ impl OpenConnection {
 
 impl Connections {
     pub(crate) fn new(limit: usize) -> Arc<Self> {
-        Arc::new(Self { limit, open: AtomicUsize::new(0) })
+        Arc::new(Self { limit: AtomicUsize::new(limit), open: AtomicUsize::new(0) })
+    }
+
+    pub(crate) fn limit(&self) -> usize {
+        self.limit.load(Ordering::Relaxed)
+    }
+
+    /// Changes the limit. Open connections stay, also above it.
+    pub(crate) fn set_limit(&self, limit: usize) {
+        self.limit.store(limit, Ordering::Relaxed);
     }
 
     pub(crate) fn open(self: &Arc<Self>) -> OpenConnection {
@@ -146,7 +155,7 @@ impl Connections {
 
     /// Counts a connection, unless the limit is reached.
     pub(crate) fn try_open(self: &Arc<Self>) -> Option<OpenConnection> {
-        let add = |open| (open < self.limit).then_some(open + 1);
+        let add = |open| (open < self.limit()).then_some(open + 1);
         let added = self.open.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
         added.ok().map(|_| OpenConnection(Arc::clone(self)))
     }

@@ -152,7 +152,7 @@ impl Api {
         let settings = region.settings();
         let [_, admin_connections] = &connections;
         Self(Arc::new(ApiState {
-            console: ConsoleMount::new(settings, admin_connections.limit),
+            console: ConsoleMount::new(settings, admin_connections.limit()),
             access,
             streams: FeedStreams::default(),
             counts: CountCache::new(),

@@ -33,10 +33,11 @@ use super::dispatchers::Dispatchers;
 use super::paced::Paced;
 use super::pipelining::Progress;
 use super::redis::RedisStream;
+use super::slots::Slots;
 use super::tunnel::{Tunnels, inbound};
 use super::{half_close, http2, redis};
 use crate::http::client_timer::ClientTimer;
-use crate::http::connections::{ClientConnection, Connections, Via};
+use crate::http::connections::{ClientConnection, Via};
 use crate::http::reply::ResponseHeaders;
 use crate::http::route::ListenerKind;
 use crate::http::upstream::Socket;
@@ -61,32 +62,29 @@ pub(super) fn server(
     kind: ListenerKind,
     http: &Http,
     workers: usize,
-    connections: &Arc<Connections>,
+    slots: &Arc<Slots>,
 ) -> io::Result<Server> {
     // The standard library listens with a backlog of 128. Listening again replaces that.
     listen(&listener, BACKLOG_MAX)?;
     let address = listener.local_addr()?;
     let mut builder = Server::build()
         .workers(workers)
-        .max_concurrent_connections(connections.limit.div_ceil(workers))
+        .max_concurrent_connections(slots.count.div_ceil(workers))
         .shutdown_timeout(STOP_TIMEOUT_S)
         .disable_signals();
     let signal = builder.graceful_shutdown_signal();
     let dispatchers = dispatchers.clone();
-    let connections = Arc::clone(connections);
+    let slots = Arc::clone(slots);
     let keep_alive = http.keep_alive;
     let stall_timeout = http.stall_timeout;
     for bound in redis {
-        builder = add_redis(builder, bound, &dispatchers, &connections, stall_timeout)?;
+        builder = add_redis(builder, bound, &dispatchers, &slots, stall_timeout)?;
     }
     let service = move || {
-        tombolo_storage::name_thread(match kind {
-            ListenerKind::Api => "api",
-            ListenerKind::Admin => "admin",
-        });
+        tombolo_storage::name_thread(if kind == ListenerKind::Api { "api" } else { "admin" });
         // Each worker keeps its own reference count.
         let dispatchers = Rc::new(dispatchers.clone());
-        let connections = Arc::clone(&connections);
+        let slots = Arc::clone(&slots);
         let signal = signal.clone();
         let stopping = move || {
             let signal = signal.clone();
@@ -117,8 +115,10 @@ pub(super) fn server(
             let responses = Rc::clone(&responses);
             let stopping = stopping();
             let from = stream.peer_addr().ok();
-            let open = connections.open();
+            let open = slots.admit();
+            let slots = Arc::clone(&slots);
             async move {
+                let Some(open) = open else { return Ok(()) };
                 let mut timer = ClientTimer::start(HEAD_TIMEOUT);
                 // The handshake has counted and logged its failure.
                 let Ok(mut accepted) =
@@ -165,6 +165,7 @@ pub(super) fn server(
                     .call(http1_connection(stream, connection, memory, keep_alive, responses))
                     .await
             }
+            .then(|outcome| slots.release(outcome))
         })
     };
     Ok(builder.listen(address.to_string(), listener, service)?.run())
@@ -174,20 +175,22 @@ fn add_redis(
     builder: ServerBuilder,
     (space, listener, socket): (SpaceName, Listener, TcpListener),
     dispatchers: &Arc<Dispatchers>,
-    connections: &Arc<Connections>,
+    slots: &Arc<Slots>,
     stall_timeout: Duration,
 ) -> io::Result<ServerBuilder> {
     listen(&socket, BACKLOG_MAX)?;
     let dispatchers = dispatchers.clone();
-    let connections = Arc::clone(connections);
+    let slots = Arc::clone(slots);
     let serve = move |stream: TcpStream| {
         set_options(&stream, stall_timeout);
         let dispatchers = dispatchers.clone();
-        let open = connections.open();
+        let open = slots.admit();
+        let slots = Arc::clone(&slots);
         async move {
-            let _open = open;
+            let Some(_open) = open else { return Ok(()) };
             Box::pin(redis::serve(&dispatchers, space, RedisStream { listener, tcp: stream })).await
         }
+        .then(|outcome| slots.release(outcome))
     };
     builder.listen(listener.name(), socket, move || fn_service(serve.clone()))
 }

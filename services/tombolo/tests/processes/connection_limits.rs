@@ -6,6 +6,7 @@ use std::net::{SocketAddr, TcpStream};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::json;
 
+use crate::spaces::create;
 use crate::support::{Distance, LocalCluster, LocalRegion, eventually, item, metric_in};
 
 /// Each region's limit on open files: enough for about a hundred clients.
@@ -64,6 +65,29 @@ fn clients_beyond_the_file_limit_wait_while_the_region_works() {
     let mut last = clients.pop().unwrap();
     drop(clients);
     assert!(last.read(&mut [0; 64]).unwrap() > 0, "the last one is answered");
+}
+
+#[test]
+fn new_spaces_lower_the_limit_of_connections_until_they_are_dropped() {
+    limit_open_files();
+    let cluster = LocalCluster::start_alone(&|_| {});
+    let a = cluster.at("a");
+    let limit = || metric(a, "tombolo_http_connections_max");
+    let without_spaces = limit();
+    for name in ["x", "y"] {
+        create(name, [a]);
+    }
+    eventually("the spaces have their files", || limit() + 40 < without_spaces);
+
+    let clients: Vec<_> = (0..CLIENTS).map(|_| idle_client(a.api)).collect();
+    eventually("no more are accepted", || metric(a, "tombolo_http_connections") == limit());
+    a.call_admin("GET", "/livez").expect(200);
+    for name in ["x", "y"] {
+        assert!(a.call_admin("DELETE", &format!("/v1/spaces/{name}")).status < 300);
+    }
+    eventually("the limit is back", || limit() == without_spaces);
+    drop(clients);
+    a.get("/readyz");
 }
 
 #[test]

@@ -88,13 +88,13 @@ impl Api {
                 "Shrink the clients' pools, or raise http.connections_max and the limit on open files.",
             )
             .set_by("http.connections_max")
-            .at(api.count(), api.limit),
+            .at(api.count(), api.limit()),
             Resource::count(
                 "admin_connections",
                 "the connections to the admin listener",
                 "Close unused consoles, or repair the tool that leaks connections.",
             )
-            .at(admin.count(), admin.limit),
+            .at(admin.count(), admin.limit()),
         ];
         resources.extend(memory_resources(cx.region.memory()));
         resources

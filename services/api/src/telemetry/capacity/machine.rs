@@ -11,6 +11,8 @@ use tombolo_storage::backup::{STATE_FILE, scheduled_prefix};
 use super::resource::{Fills, Resource};
 
 pub(super) const OPEN_FILES: &str = "open_files";
+/// The files of a space's storage, threads and backups, without those of its links.
+pub(crate) const FILES_PER_SPACE: u64 = 40;
 
 /// The shares of the caches and queues come close to the bound.
 const MEMORY_WARNING_PERCENT: u64 = 90;
@@ -88,7 +90,7 @@ pub(super) fn slow_resources(region: &Region) -> Vec<Resource> {
     open_files().into_iter().chain(backup_space(region)).collect()
 }
 
-fn open_files() -> Option<Resource> {
+pub(crate) fn open_files() -> Option<Resource> {
     const DIRECTORY: &str = "/proc/self/fd";
     let limit = getrlimit(process::Resource::Nofile).current?;
     // Since Linux 6.2 the directory's size is the number of its entries.

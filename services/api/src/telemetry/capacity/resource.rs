@@ -22,8 +22,8 @@ pub struct Resource {
     pub(super) fills: Fills,
     /// The use from which it warns, whatever its growth.
     pub(super) warning_percent: u64,
-    pub(super) used: u64,
-    pub(super) limit: u64,
+    pub(crate) used: u64,
+    pub(crate) limit: u64,
 }
 
 /// The way in which a resource fills. It decides when the resource warns.

@@ -23,8 +23,8 @@ pub(crate) fn report(
         "tombolo_http_connections_max",
         "Connection limit, by listener. Further connections wait.",
     );
-    limits.value(&[("listener", "api")], api.limit);
-    limits.value(&[("listener", "admin")], admin.limit);
+    limits.value(&[("listener", "api")], api.limit());
+    limits.value(&[("listener", "admin")], admin.limit());
     let answered = out.counter(
         "tombolo_http_requests_total",
         "Answered requests, by route, method and status class.",
