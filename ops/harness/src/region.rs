@@ -74,7 +74,8 @@ impl RegionClient {
         self.client_of(self.api)
     }
 
-    fn client_of(&self, listener: SocketAddr) -> HttpClient {
+    /// Returns a client of one of its listeners.
+    pub fn client_of(&self, listener: SocketAddr) -> HttpClient {
         let mut client = HttpClient::with(listener, self.credentials.clone());
         client.answer_timeout = self.answer_timeout;
         client.prefix.clone_from(&self.prefix);

@@ -13,7 +13,7 @@ section! {
     /// The behaviour of the Redis listener.
     "redis" RedisSettings {
         /// The home of each database that its first write defines. Queues and locks need one. Databases that
-        /// exist do not change. Give all regions the same value.
+        /// exist do not change. Give all regions the same value. A space that lacks this region takes its first member.
         "home" home: Option<RegionId> [None] = None,
             Allowed::Form("a region's name, or an empty string for none");
         /// The keys that several regions may pop from or lock without a home, and without an alarm.

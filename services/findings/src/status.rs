@@ -198,7 +198,7 @@ impl ClusterStatus {
     }
 
     /// Returns true if no region is known to reach `peer`.
-    pub(crate) fn is_lost(&self, peer: &str) -> bool {
+    pub fn is_lost(&self, peer: &str) -> bool {
         let is_down = self.link(&self.own, peer).is_some_and(LinkBody::is_down);
         is_down && !self.is_relayed(peer) && !self.has_answered(peer)
     }

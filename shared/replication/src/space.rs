@@ -10,6 +10,7 @@
 //! A copy is *lost* if its region leaves the cluster before it has confirmed an erasure.
 
 mod command;
+mod condition;
 mod goal;
 mod members;
 mod name;
@@ -21,6 +22,7 @@ mod tests;
 use tombolo_causality::{Dot, RegionId};
 
 pub use self::command::SpaceCommand;
+pub use self::condition::SpaceCondition;
 pub use self::goal::{SpaceGoal, WitnessGoal};
 pub use self::members::{MemberFacts, MemberStep};
 pub use self::name::{SpaceId, SpaceName, SpaceNameError};
@@ -189,6 +191,14 @@ impl Space {
     /// Returns the regions that take the requests of applications.
     pub fn serving(&self) -> impl Iterator<Item = RegionId> {
         self.copies.iter().filter(|copy| copy.state.serves()).map(|copy| copy.region)
+    }
+
+    /// Returns the region that stands for `named` in this space: itself if it serves, or else the first that does.
+    ///
+    /// Only `members` of the space's own agreement count, because the list may still name a lost region.
+    pub fn substitute(&self, named: RegionId, members: &[RegionId]) -> Option<RegionId> {
+        let candidates = self.serving().filter(|region| members.contains(region));
+        candidates.min_by_key(|region| *region != named)
     }
 }
 

@@ -131,3 +131,19 @@ fn a_space_takes_a_small_share_of_the_disk() {
     assert_eq!(eu.journal.journal_bytes_max, 2 << 30);
     assert_eq!(eu.changes.bytes_max, Some(1 << 30));
 }
+
+#[test]
+fn the_manual_gives_each_setting_that_names_a_region_a_meaning_in_spaces() {
+    let page = include_str!("../../../../docs/reference/space-settings.md");
+    let (_, section) = page.split_once("### Settings that name a region").unwrap();
+    let (section, _) = section.split_once("\n#").unwrap();
+    let names_region = |setting: &tombolo_settings::SettingDoc| {
+        setting.key == "region.name" || setting.range.to_string().contains("region")
+    };
+    let keys: Vec<_> =
+        tombolo_settings::reference().filter(names_region).map(|it| it.key).collect();
+    assert!(keys.contains(&"redis.home"));
+    for key in keys {
+        assert!(section.contains(&format!("`{key}`")), "{key} has no meaning in spaces");
+    }
+}

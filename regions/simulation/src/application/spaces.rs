@@ -2,6 +2,9 @@
 //!
 //! The worlds run only `default`, so the workload reports on the copies in the place of the supervisor. No answered
 //! call may be lost, a version of the list is the same everywhere, and no erasure counts without its region's report.
+//!
+//! Each change has the condition that its region's list suggests. That list may lag, and yet no creation may alter a
+//! space, and no alteration may reach another space than the one that its operator saw.
 
 use core::cell::RefCell;
 use core::time::Duration;
@@ -13,7 +16,7 @@ use tokio::time::sleep;
 use tombolo_causality::RegionId;
 use tombolo_region::Region;
 use tombolo_replication::space::{
-    CopyReport, CopyState, CopyStatus, Space, SpaceGoal, SpaceId, SpaceName, Spaces,
+    CopyReport, CopyState, CopyStatus, Space, SpaceCondition, SpaceGoal, SpaceId, SpaceName, Spaces,
 };
 
 use super::Application;
@@ -31,11 +34,19 @@ const REPORT_INTERVAL: Duration = Duration::from_millis(700);
 struct SpaceHistory {
     /// Each list that a process has known, by its version.
     lists: BTreeMap<u64, Arc<Spaces>>,
-    /// The spaces as answers have shown them.
-    answers: Vec<Space>,
+    answers: Vec<PutAnswer>,
     dropped: Vec<SpaceName>,
     /// The erasures that a region was told to report.
     erasures: Vec<(SpaceId, RegionId)>,
+}
+
+/// The answer to a change of a space.
+#[derive(Debug)]
+struct PutAnswer {
+    /// The live space of that name in the caller's list.
+    seen: Option<SpaceId>,
+    space: Space,
+    is_new: bool,
 }
 
 impl Application<'_> {
@@ -78,15 +89,16 @@ impl Application<'_> {
                 let regions = self.0.names.iter().copied().filter(|_| !random.one_in(3)).collect();
                 let goal = SpaceGoal { regions: Some(regions), ..SpaceGoal::default() };
                 let put = self.in_process(region, async move |api| {
-                    api.region.cluster().put_space(space, goal.clone()).await
+                    put_as_seen(&api.region, space, goal.clone()).await
                 });
-                if let Some(Ok((answer, _))) = put.await {
+                if let Some(Some(answer)) = put.await {
                     history.borrow_mut().answers.push(answer);
                 }
                 sleep(Duration::from_millis(random.below(self.0.plan.run_ms / 8))).await;
             }
-            let dropped = self
-                .in_process(region, async move |api| api.region.cluster().drop_space(own).await);
+            let dropped = self.in_process(region, async move |api| {
+                api.region.cluster().drop_space(own, SpaceCondition::Present).await
+            });
             if let Some(Ok(_)) = dropped.await {
                 history.borrow_mut().dropped.push(own);
             }
@@ -131,8 +143,12 @@ impl SpaceHistory {
     /// Checks that the `last` list has every answered change, or a later one.
     fn check(&self, last: &Spaces) -> Result<(), Violation> {
         for answer in &self.answers {
-            let is_kept = answer.copies.iter().all(|answered| {
-                let copy = last.get(answer.id).and_then(|space| space.copy(answered.region));
+            let is_as_seen = answer.seen.map_or(answer.is_new, |id| id == answer.space.id);
+            if !is_as_seen {
+                return Err(Invariant::Spaces.violated(format!("{answer:?} ignores its condition")));
+            }
+            let is_kept = answer.space.copies.iter().all(|answered| {
+                let copy = last.get(answer.space.id).and_then(|space| space.copy(answered.region));
                 copy.is_some_and(|copy| copy == *answered || copy.since > answered.since)
             });
             if !is_kept {
@@ -146,6 +162,16 @@ impl SpaceHistory {
         }
         Ok(())
     }
+}
+
+/// Alters the space if the region lists it, and creates it otherwise. Returns `None` if the call fails.
+async fn put_as_seen(region: &Region, name: SpaceName, goal: SpaceGoal) -> Option<PutAnswer> {
+    let known = region.process().spaces.get();
+    let seen = known.list.as_ref().and_then(|list| list.named(name));
+    let condition =
+        seen.map_or(SpaceCondition::Absent, |space| SpaceCondition::Etags(vec![space.etag()]));
+    let (space, is_new) = region.cluster().put_space(name, goal, condition).await.ok()?;
+    Some(PutAnswer { seen: seen.map(|space| space.id), space, is_new })
 }
 
 /// Reports every copy, also the erasures of other regions, which must not count.

@@ -13,7 +13,7 @@ use crate::problem::{Problem, excerpt};
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
 
-fn link_body(own: RegionId, status: LinkStatus) -> LinkBody {
+pub(super) fn link_body(own: RegionId, status: LinkStatus) -> LinkBody {
     let wrong = match status.wrong_clock {
         None => vec![],
         Some(WrongClock::Own) => vec![own],

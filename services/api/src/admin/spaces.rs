@@ -1,10 +1,14 @@
 //! These handlers list, create, change and drop spaces.
 
+mod backups;
+mod peers;
+
 use actix_web::HttpResponse;
-use actix_web::http::{StatusCode, header};
+use actix_web::http::StatusCode;
 use serde_json::{Map, Value};
 use tombolo_bodies::spaces::{CopyBody, SpaceBody, SpaceHereBody, SpacesBody};
 use tombolo_causality::RegionId;
+use tombolo_console::Backend;
 use tombolo_region::{KnownSpaces, Region};
 use tombolo_replication::Membership;
 use tombolo_replication::access::Scope;
@@ -14,9 +18,11 @@ use tombolo_replication::space::{
 };
 
 use crate::admin::agreement::names;
+use crate::http::reply::with_etag;
 use crate::problem::{Problem, excerpt};
 use crate::request::context::ApiContext;
-use crate::request::{ApiRequest, Source};
+use crate::request::{ApiRequest, Source, conditions};
+use crate::telemetry::capacity::{FILES_PER_SPACE, open_files};
 
 /// Returns the whole list. `region` may be that of any space.
 pub(crate) fn body(region: &Region) -> SpacesBody {
@@ -28,16 +34,31 @@ pub(crate) fn body(region: &Region) -> SpacesBody {
 }
 
 /// Answers `GET /v1/spaces`.
-pub(crate) fn list(cx: &ApiContext, request: &ApiRequest<'_>) -> HttpResponse {
-    cx.responses.serialize(StatusCode::OK, &SpacesBody { spaces: visible(cx, request) })
+pub(crate) async fn list(
+    cx: &ApiContext,
+    request: &ApiRequest<'_>,
+    backend: &dyn Backend,
+) -> HttpResponse {
+    let mut spaces = visible(cx, request);
+    peers::complete_list(&cx.region, request, backend, &mut spaces).await;
+    cx.responses.serialize(StatusCode::OK, &SpacesBody { spaces })
 }
 
 /// Answers `GET /v1/spaces/{name}`. A live space comes before a dropped one of its name.
-pub(crate) fn get(cx: &ApiContext, request: &ApiRequest<'_>) -> Result<HttpResponse, Problem> {
+pub(crate) async fn get(
+    cx: &ApiContext,
+    request: &ApiRequest<'_>,
+    backend: &dyn Backend,
+) -> Result<HttpResponse, Problem> {
     let name = request.name()?;
     let named = visible(cx, request).into_iter().filter(|space| space.name == name);
-    let space = named.min_by_key(|space| space.regions.is_empty()).ok_or_else(|| unknown(&name))?;
-    Ok(cx.responses.serialize(StatusCode::OK, &space))
+    let space = named.min_by_key(|space| space.regions.is_empty());
+    let mut space = space.ok_or_else(|| unknown(&name))?;
+    if name.parse().is_ok_and(|name| may_monitor(request, name)) {
+        backups::add_own(&cx.region, &mut space).await;
+    }
+    peers::complete(&cx.region, request, backend, &mut space).await;
+    Ok(reply(cx, StatusCode::OK, &space))
 }
 
 /// Answers `PUT /v1/spaces/{name}`.
@@ -45,7 +66,7 @@ pub(crate) async fn put(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    refuse_conditions(request)?;
+    let condition = conditions::for_space(request.headers)?;
     let name = request.name()?.parse::<SpaceName>().map_err(|error| bad(&error.to_string()))?;
     let goal = parse_goal(request.json(cx).await?.as_str())?;
     if let Some(regions) = &goal.regions {
@@ -60,9 +81,10 @@ pub(crate) async fn put(
         request.note("outside", outside.name());
     }
     refuse_outdated_node(cx)?;
-    let (space, is_new) = cx.region.cluster().put_space(name, goal).await?;
+    refuse_without_files(&cx.region, name, &goal)?;
+    let (space, is_new) = cx.region.cluster().put_space(name, goal, condition).await?;
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
-    Ok(cx.responses.serialize(status, &space_body(&cx.region, &space)))
+    Ok(reply(cx, status, &space_body(&cx.region, &space)))
 }
 
 /// Answers `DELETE /v1/spaces/{name}`.
@@ -70,10 +92,10 @@ pub(crate) async fn delete(
     cx: &ApiContext,
     request: &ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    refuse_conditions(request)?;
+    let condition = conditions::for_space(request.headers)?;
     let text = request.name()?;
     let name = text.parse().map_err(|_| unknown(&text))?;
-    Ok(match cx.region.cluster().drop_space(name).await? {
+    Ok(match cx.region.cluster().drop_space(name, condition).await? {
         Some(space) => {
             cx.responses.serialize(StatusCode::ACCEPTED, &space_body(&cx.region, &space))
         }
@@ -90,21 +112,54 @@ fn refuse_outdated_node(cx: &ApiContext) -> Result<(), Problem> {
     Err(Problem::coded(ErrorCode::UpgradeNeeded, detail))
 }
 
+/// The limit of connections falls for a new copy, but open connections stay. So they may have taken its files.
+fn refuse_without_files(region: &Region, name: SpaceName, goal: &SpaceGoal) -> Result<(), Problem> {
+    let own = region.name();
+    let known = region.process().spaces.get();
+    let listed = known.list.as_ref().and_then(|list| list.named(name));
+    let is_added = goal.regions.as_ref().is_some_and(|regions| regions.contains(&own))
+        && listed.is_none_or(|space| space.live_copy(own).is_none());
+    let Some(files) = is_added.then(open_files).flatten() else { return Ok(()) };
+    // As many files again stay free, for operators and for the other spaces.
+    if files.used + 2 * FILES_PER_SPACE <= files.limit {
+        return Ok(());
+    }
+    let detail = format!(
+        "Region \"{own}\" uses {} of its {} open files, and has too few for another space; \
+         close some connections, or raise the limit",
+        files.used, files.limit
+    );
+    Err(Problem::coded(ErrorCode::TooManySpaces, detail))
+}
+
+fn reply(cx: &ApiContext, status: StatusCode, space: &SpaceBody) -> HttpResponse {
+    let reply = cx.responses.serialize(status, space);
+    match &space.etag {
+        Some(tag) => with_etag(reply, tag),
+        None => reply,
+    }
+}
+
+/// Returns true if the caller may monitor all tables of the space `name`, or of `default`.
+fn may_monitor(request: &ApiRequest<'_>, name: SpaceName) -> bool {
+    let grants = request.context.grants();
+    [name, SpaceName::default()].into_iter().any(|name| {
+        grants.in_space(name).is_ok_and(|held| {
+            held.unwrap_or_else(|| grants.clone()).check_unconfined(Scope::Monitor).is_ok()
+        })
+    })
+}
+
 /// Returns the spaces that the caller may see. The cause of a failure may quote a key, so it needs a wider grant.
 fn visible(cx: &ApiContext, request: &ApiRequest<'_>) -> Vec<SpaceBody> {
     let grants = request.context.grants();
     let mut spaces = body(&cx.region).spaces;
     spaces.retain(|space| space.name.parse().is_ok_and(|name| grants.may_see_space(name)));
     let own = cx.region.settings().space_name();
-    let monitors = |name: SpaceName| {
-        grants.in_space(name).is_ok_and(|held| {
-            held.unwrap_or_else(|| grants.clone()).check_unconfined(Scope::Monitor).is_ok()
-        })
-    };
     let shows_cause = |name: SpaceName| {
         !matches!(request.source, Source::Peer)
             && (own.is_default() || own == name)
-            && (monitors(name) || monitors(SpaceName::default()))
+            && may_monitor(request, name)
     };
     for space in &mut spaces {
         if space.here.error.is_some() && !space.name.parse::<SpaceName>().is_ok_and(shows_cause) {
@@ -127,6 +182,7 @@ fn default_body(region: &Region, known: &KnownSpaces) -> SpaceBody {
     SpaceBody {
         name: SpaceName::DEFAULT.to_owned(),
         id: None,
+        etag: None,
         regions: names(&regions),
         witness: None,
         outside: Outside::Relay.name().to_owned(),
@@ -152,20 +208,23 @@ fn space_body(region: &Region, space: &Space) -> SpaceBody {
         "changing"
     };
     let copies = space.copies.iter().filter(|copy| copy.state != CopyState::Erased);
-    SpaceBody {
+    let mut body = SpaceBody {
         name: space.name.to_string(),
         id: Some(space.id.to_string()),
+        etag: Some(space.etag()),
         regions: space.regions().map(|name| name.to_string()).collect(),
         witness: space.witness.map(|name| name.to_string()),
         outside: space.outside.name().to_owned(),
         state: state.to_owned(),
         copies: copies.map(|copy| copy_body(copy.region, copy.state)).collect(),
         here: here_body(region, space),
-    }
+    };
+    peers::judge(region, &mut body, &[]);
+    body
 }
 
 fn copy_body(region: RegionId, state: CopyState) -> CopyBody {
-    CopyBody { region: region.to_string(), state: state.name().to_owned() }
+    CopyBody { region: region.to_string(), state: state.name().to_owned(), backups: None }
 }
 
 /// Sums up the reports of the region's nodes: it serves if one of them does.
@@ -210,15 +269,6 @@ fn bad(detail: &str) -> Problem {
 
 fn unknown(name: &str) -> Problem {
     Problem::coded(ErrorCode::NoSuchSpace, format!("space {:?} not found", excerpt(name)))
-}
-
-/// A client that sends a condition relies on it, so none is ignored.
-fn refuse_conditions(request: &ApiRequest<'_>) -> Result<(), Problem> {
-    let conditions = [header::IF_MATCH, header::IF_NONE_MATCH];
-    if conditions.iter().any(|name| request.headers.contains_key(name)) {
-        return Err(Problem::NotSupportedYet { what: "a condition on a space".to_owned() });
-    }
-    Ok(())
 }
 
 /// Parses the body of `PUT /v1/spaces/{name}`.

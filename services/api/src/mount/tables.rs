@@ -111,13 +111,19 @@ async fn ensure_database(region: &Region, name: TableName) -> Result<bool, Probl
 
 /// Returns the body that defines a database. It has the home of the settings, if they name one.
 fn database_definition(region: &Region) -> Result<Value, Problem> {
-    let Some(home) = region.settings().redis.home else { return Ok(json!({"type": "redis"})) };
-    let membership = region.cluster().members();
-    let members = membership.members();
-    if !members.iter().any(|member| member.region == home) {
-        let detail = format!("redis.home names {home}, which is no member of the cluster");
+    let Some(named) = region.settings().redis.home else { return Ok(json!({"type": "redis"})) };
+    let members: Vec<_> =
+        region.cluster().members().members().iter().map(|member| member.region).collect();
+    let known = region.process().spaces.get();
+    let home = match region.settings().space.and_then(|space| known.list.as_ref()?.get(space.id)) {
+        // All spaces share the setting, so it may name a region of the cluster outside this one.
+        Some(space) if known.addresses.contains_key(&named) => space.substitute(named, &members),
+        _ => members.contains(&named).then_some(named),
+    };
+    let Some(home) = home else {
+        let detail = format!("redis.home names {named}, which is no member of the cluster");
         return Err(Problem::RegionsMismatch { detail });
-    }
+    };
     let acks = if members.len() > 1 { "semi_sync" } else { "async" };
     let strategy = json!({"mode": "leader_follower", "home": home.as_str(), "acks": acks});
     Ok(json!({"type": "redis", "strategy": strategy, "consistency": "strong"}))

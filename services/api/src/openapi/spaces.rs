@@ -5,6 +5,7 @@ use tombolo_replication::request::ErrorCode as Code;
 use utoipa::ToSchema;
 
 use super::operations::{OperationSpec, describe, empty, json, json_body};
+use super::parameters::{Param, header};
 use super::problems::{JSON_BODY, TABLE_CHANGE};
 use crate::http::route::{Route, Verb};
 
@@ -22,8 +23,25 @@ pub(super) struct SpaceGoal {
     outside: String,
 }
 
-const CHANGE: &[Code] =
-    &[Code::BadPath, Code::BadSpace, Code::NoSuchSpace, Code::NotSupportedYet, Code::UpgradeNeeded];
+const CHANGE: &[Code] = &[
+    Code::BadPath,
+    Code::BadHeader,
+    Code::BadSpace,
+    Code::NoSuchSpace,
+    Code::VersionMismatch,
+    Code::NotSupportedYet,
+    Code::UpgradeNeeded,
+];
+
+static CONDITIONS: [&Param; 2] = [
+    &header("If-Match", "The space must have one of these `ETag` values. With `*`, it must exist."),
+    &header("If-None-Match", "With `*`, the space must not exist."),
+];
+static ETAG: Param = header(
+    "ETag",
+    "This tag changes with the space's id, regions, witness and `outside`. `default` has none.",
+);
+const HEADERS: &[&Param] = &[&ETAG];
 
 pub(super) fn operations() -> Vec<OperationSpec> {
     vec![
@@ -33,24 +51,25 @@ pub(super) fn operations() -> Vec<OperationSpec> {
         describe(Route::Space, "get_space", "spaces")
             .method(Verb::Get)
             .summary("Get a space with the states of its copies")
-            .reply(json(200, "The space.", "Space"))
+            .reply(json(200, "The space.", "Space").headers(HEADERS))
             .codes(&[Code::BadPath, Code::NoSuchSpace]),
         describe(Route::Space, "put_space", "spaces")
             .method(Verb::Put)
             .summary("Create or change a space, and wait some seconds for its regions")
+            .parameters(&[&CONDITIONS])
             .body(json_body("The wanted state.", "SpaceGoal"))
-            .reply(json(
-                200,
-                "The change is agreed. It has ended once `state` is `active`.",
-                "Space",
-            ))
-            .reply(json(201, "The space is created.", "Space"))
+            .reply(
+                json(200, "The change is agreed. It has ended once `state` is `active`.", "Space")
+                    .headers(HEADERS),
+            )
+            .reply(json(201, "The space is created.", "Space").headers(HEADERS))
             .problems(&[CHANGE, JSON_BODY, TABLE_CHANGE])
             .codes(&[Code::UnknownMember, Code::RegionsMismatch])
             .codes(&[Code::SpaceConflict, Code::TooManySpaces]),
         describe(Route::Space, "drop_space", "spaces")
             .method(Verb::Delete)
             .summary("Drop a space, and erase its data in all regions")
+            .parameters(&[&CONDITIONS])
             .reply(json(202, "The space is dropped, but some copies are not erased yet.", "Space"))
             .reply(empty(204, "The space is dropped, and its regions have erased it."))
             .problems(&[CHANGE, TABLE_CHANGE]),

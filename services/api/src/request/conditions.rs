@@ -1,10 +1,11 @@
-//! This module parses `If-Match` and `If-None-Match` into conditions on an item or a table.
+//! This module parses `If-Match` and `If-None-Match` into conditions on an item, a table or a space.
 
 use actix_web::http::header::{HeaderMap, HeaderName, IF_MATCH, IF_NONE_MATCH};
 use tombolo_causality::TaggedVector;
 use tombolo_protocol::decode_tagged;
 use tombolo_protocol::limits::VERSIONS_MAX;
 use tombolo_replication::leader::Condition;
+use tombolo_replication::space::SpaceCondition;
 
 use crate::http::entity_tags::{self, EntityTag};
 use crate::problem::Problem;
@@ -30,6 +31,23 @@ pub(crate) fn for_write_with(
         },
         (true, true) => Err(bad(&IF_MATCH, "cannot be combined with If-None-Match")),
     }
+}
+
+/// Parses the condition of a change to a space. The headers follow the rules of any write.
+pub(crate) fn for_space(headers: &HeaderMap) -> Result<SpaceCondition, Problem> {
+    Ok(match for_write(headers)? {
+        None => SpaceCondition::Always,
+        Some(Condition::Absent) => SpaceCondition::Absent,
+        Some(Condition::Present) => SpaceCondition::Present,
+        Some(_) => {
+            let tags = entity_tags::read(headers, &IF_MATCH).into_iter().flatten();
+            let strong = tags.filter_map(|tag| match tag {
+                EntityTag::Strong(tag) => Some(tag.to_owned()),
+                EntityTag::Any | EntityTag::Weak(_) => None,
+            });
+            SpaceCondition::Etags(strong.collect())
+        }
+    })
 }
 
 /// Parses an entry's `if_match`: `*`, or one version with or without its quotes.

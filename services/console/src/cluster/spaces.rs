@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use askama::Template;
-use tombolo_bodies::spaces::{DEFAULT_SPACE, SpaceBody, SpacesBody};
+use tombolo_bodies::spaces::{DEFAULT_SPACE, SpaceBody, SpaceHereBody, SpacesBody};
 use tombolo_bodies::tables::{CountsBody, TableCountBody};
 use tombolo_findings::ClusterStatus;
 use tombolo_replication::space::SpaceName;
@@ -50,7 +50,7 @@ struct SpaceTables<'a> {
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
-    let SpacesBody { spaces } = cx.get("/v1/spaces").await?;
+    let SpacesBody { mut spaces } = cx.get("/v1/spaces").await?;
     let mut regions = Vec::new();
     for space in &spaces {
         for region in space.copies.iter().map(|copy| &copy.region).chain(&space.witness) {
@@ -60,6 +60,14 @@ pub(super) async fn show(cx: &Context) -> PageResult {
         }
     }
     let status = if cx.may_see_cluster() { Some(status::read(cx).await?) } else { None };
+    if let Some(status) = &status {
+        for space in spaces.iter_mut().filter(|space| space.id.is_some()) {
+            space.judge_copies(|space, region| {
+                status.is_lost(region)
+                    || status.part(space, region).is_some_and(SpaceHereBody::has_failed)
+            });
+        }
+    }
     let page = SpacesPage { cx, spaces, regions, status };
     Rendered::page(NavSection::Spaces, "Spaces", &page).map(Rendered::live)
 }

@@ -15,6 +15,19 @@ fn listed(name: &str, region: &str) -> Value {
 }
 
 #[test]
+fn a_space_whose_only_copy_has_failed_is_not_called_active() {
+    run(async {
+        let mock = Mock::healthy();
+        let mut failed = listed("us", OWN);
+        mock.edit(OWN, "spaces", |list| list["spaces"] = json!([failed]));
+        failed["here"]["status"] = json!("failed");
+        mock.edit(OWN, "region", |region| region["spaces"] = json!([failed]));
+        let page = text(mock.request("/console/spaces", None).await);
+        assert_has(&page, &["<small>unavailable</small>"]);
+    });
+}
+
+#[test]
 fn the_overview_covers_the_local_spaces_and_forgets_their_reports() {
     run(async {
         let mock = Mock::healthy();

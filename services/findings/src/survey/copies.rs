@@ -42,8 +42,7 @@ fn of_outage(status: &ClusterStatus, space: &SpaceBody) -> Option<Finding> {
 }
 
 fn of_failure(status: &ClusterStatus, space: &SpaceBody, region: &str) -> Option<Finding> {
-    let part =
-        status.part(space, region).filter(|part| part.status.as_deref() == Some("failed"))?;
+    let part = status.part(space, region).filter(|part| part.has_failed())?;
     let noun = if part.role == "witness" { "witness" } else { "copy" };
     let cause = part.error.as_deref().unwrap_or("only that region tells the cause");
     Some(Finding {
@@ -61,7 +60,7 @@ fn of_failure(status: &ClusterStatus, space: &SpaceBody, region: &str) -> Option
     })
 }
 
-fn of_change(CopyBody { region, state }: &CopyBody) -> Option<Finding> {
+fn of_change(CopyBody { region, state, .. }: &CopyBody) -> Option<Finding> {
     let (fact, advice) = match state.as_str() {
         "founding" => {
             ("has not started its copy yet", "See docs/alerts/space-change-stuck.md.".into())

@@ -18,7 +18,7 @@ pub(crate) enum SpacesSubcommand {
     Create(SpaceGoalArgs),
     /// Change a space, and wait until regions have joined and left it. Options that you omit stay as they are.
     ///
-    /// A region that --regions no longer names erases its copy.
+    /// A region that --regions no longer names erases its copy, and its local backups of the space. The command names them.
     Alter {
         #[command(flatten)]
         goal: SpaceGoalArgs,

@@ -1,6 +1,7 @@
 //! `tombolo spaces` lists, creates, alters and drops spaces.
 //!
 //! The regions carry out a change by themselves. The command only watches them, so it is safe to interrupt.
+//! The called region may lag, so each change has a condition: it applies only to the space that the command has read.
 
 use std::time::{Duration, Instant};
 
@@ -17,6 +18,9 @@ const PATH: &str = "/v1/spaces";
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
+/// The name and the value of a condition's header.
+type Condition = (&'static str, String);
+
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &SpacesArgs) -> Result<(), CliError> {
     match arguments.action.as_ref().unwrap_or(&SpacesSubcommand::List) {
         SpacesSubcommand::List => {
@@ -27,8 +31,8 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &SpacesArgs) -> Result
             }
         }
         SpacesSubcommand::Create(goal) => {
-            refuse_other_space(cx, goal)?;
-            put(cx, goal, fields(goal))
+            let space = create(cx, goal)?;
+            finish(cx, goal, space)
         }
         SpacesSubcommand::Alter { goal, no_witness } => {
             let mut body = fields(goal);
@@ -40,20 +44,22 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &SpacesArgs) -> Result
                     "nothing to alter; pass --regions, --witness, --no-witness or --outside";
                 return Err(CliError::Usage { detail: detail.to_owned() });
             }
-            // A mistyped name must not create a space.
-            fetch_live(cx, &goal.name)?;
-            put(cx, goal, body)
+            let space = fetch_live(cx, &goal.name)?;
+            note_deleted_backups(&space, goal);
+            let space = put(cx, &goal.name, &unchanged(&space), body)?;
+            finish(cx, goal, space)
         }
         SpacesSubcommand::Drop { name, yes, wait } => {
+            let space = fetch_live(cx, name)?;
             if !yes && question::has_person() {
-                let regions = plain(&fetch_live(cx, name)?.regions.join(", "));
+                let regions = plain(&space.regions.join(", "));
                 if !question::ask(&format!(
-                    "Drop the space {name:?}, and erase all its tables in {regions}?"
+                    "Drop the space {name:?}, and erase all its tables in {regions}? Its backups stay."
                 ))? {
                     return Err(CliError::NotDropped { what: "space", name: name.clone() });
                 }
             }
-            drop_space(cx, name, *wait)
+            drop_space(cx, name, &unchanged(&space), *wait)
         }
     }
 }
@@ -76,14 +82,29 @@ fn list(cx: &CommandContext<'_>) -> Result<Vec<SpaceBody>, CliError> {
 
 fn fetch_live(cx: &CommandContext<'_>, name: &str) -> Result<SpaceBody, CliError> {
     let space: SpaceBody = send(cx, "GET", target(name))?.read()?;
-    if space.state == "dropping" {
+    if space.is_dropped() {
         return Err(CliError::SpaceDropped { name: name.to_owned() });
     }
     Ok(space)
 }
 
-/// A creation may be repeated. But with other options it would change the space, and might erase copies.
-fn refuse_other_space(cx: &CommandContext<'_>, goal: &SpaceGoalArgs) -> Result<(), CliError> {
+/// Creates the space. A creation may be repeated, so a space with the same options counts as created.
+fn create(cx: &CommandContext<'_>, goal: &SpaceGoalArgs) -> Result<SpaceBody, CliError> {
+    // A region without conditions makes no other check.
+    find_created(cx, goal)?;
+    match put(cx, &goal.name, &("If-None-Match", "*".to_owned()), fields(goal)) {
+        Err(CliError::Refused(problem)) if problem.status == 412 => {
+            find_created(cx, goal)?.ok_or(CliError::Refused(problem))
+        }
+        created => created,
+    }
+}
+
+/// Returns the live space of the goal's name. Fails if it has other options.
+fn find_created(
+    cx: &CommandContext<'_>,
+    goal: &SpaceGoalArgs,
+) -> Result<Option<SpaceBody>, CliError> {
     let regions = goal.regions.as_deref().unwrap_or_default();
     let fits = |space: &SpaceBody| {
         space.regions.len() == regions.len()
@@ -91,12 +112,52 @@ fn refuse_other_space(cx: &CommandContext<'_>, goal: &SpaceGoalArgs) -> Result<(
             && (goal.witness.is_none() || goal.witness == space.witness)
             && goal.outside.as_ref().is_none_or(|outside| *outside == space.outside)
     };
-    let is_alterable = |space: &SpaceBody| space.id.is_some() && space.state != "dropping";
-    if list(cx)?.iter().any(|space| space.name == goal.name && is_alterable(space) && !fits(space))
-    {
-        return Err(CliError::SpaceExists { name: goal.name.clone() });
+    let mut live = list(cx)?.into_iter().filter(|space| space.id.is_some() && !space.is_dropped());
+    match live.find(|space| space.name == goal.name) {
+        Some(space) if !fits(&space) => Err(CliError::SpaceExists { name: goal.name.clone() }),
+        found => Ok(found),
     }
-    Ok(())
+}
+
+/// Names the backups that go with the regions that `goal` takes out of `space`.
+fn note_deleted_backups(space: &SpaceBody, goal: &SpaceGoalArgs) {
+    let Some(staying) = goal.regions.as_ref().filter(|_| space.id.is_some()) else { return };
+    for region in space.regions.iter().filter(|region| !staying.contains(region)) {
+        let warn = |backups: &str| {
+            print_note(&plain(&format!("warning: when {region} leaves, it deletes {backups}")));
+        };
+        match space.copy(region).and_then(|copy| copy.backups.as_ref()) {
+            Some(paths) => {
+                for path in paths {
+                    warn(&format!("the backup {path}"));
+                }
+            }
+            None => warn("any backups of the space in its backup.directory"),
+        }
+    }
+}
+
+/// Returns the condition that `space` is still as it was read.
+fn unchanged(space: &SpaceBody) -> Condition {
+    ("If-Match", space.etag.as_ref().map_or_else(|| "*".to_owned(), |tag| format!("\"{tag}\"")))
+}
+
+/// Sends a change with its condition. A region of an earlier release refuses conditions, and gets the change alone.
+fn send_change<'a>(
+    cx: &CommandContext<'_>,
+    activity: &'static str,
+    condition: &Condition,
+    call: impl Fn() -> RestCall<'a>,
+) -> Result<RestReply, CliError> {
+    match with_spinner(activity, || cx.client.send(call().headers(vec![condition.clone()]))) {
+        Err(CliError::Refused(problem)) if problem.code() == Some("not_supported_yet") => {
+            print_note(
+                "warning: the region runs an earlier release, and cannot check that its list of spaces is current",
+            );
+            with_spinner(activity, || cx.client.send(call()))
+        }
+        reply => reply,
+    }
 }
 
 /// Returns the fields of the options that are given.
@@ -111,14 +172,24 @@ fn fields(goal: &SpaceGoalArgs) -> Map<String, Value> {
 }
 
 fn put(
+    cx: &CommandContext<'_>,
+    name: &str,
+    condition: &Condition,
+    body: Map<String, Value>,
+) -> Result<SpaceBody, CliError> {
+    let admin = cx.options.admin();
+    let body = Value::from(body).to_string();
+    let call = || RestCall::new("PUT", &admin, target(name)).json(body.as_str());
+    send_change(cx, "waiting for the regions", condition, call)?.read()
+}
+
+/// Waits for the end of an agreed change, and prints the space.
+fn finish(
     cx: &mut CommandContext<'_>,
     goal: &SpaceGoalArgs,
-    body: Map<String, Value>,
+    space: SpaceBody,
 ) -> Result<(), CliError> {
-    let admin = cx.options.admin();
-    let call = RestCall::new("PUT", &admin, target(&goal.name)).json(Value::from(body).to_string());
-    let reply = with_spinner("waiting for the regions", || cx.client.send(call))?;
-    let space = watch(cx, reply.read()?, goal.wait)?;
+    let space = watch(cx, space, goal.wait)?;
     let space = space.ok_or_else(|| CliError::SpaceDropped { name: goal.name.clone() })?;
     match cx.printer.format {
         OutputFormat::Json => Ok(cx.printer.line(&json!(space).to_string())?),
@@ -129,9 +200,12 @@ fn put(
 fn drop_space(
     cx: &mut CommandContext<'_>,
     name: &str,
+    condition: &Condition,
     wait: SpaceWaitArgs,
 ) -> Result<(), CliError> {
-    let reply = with_spinner("erasing", || send(cx, "DELETE", target(name)))?;
+    let admin = cx.options.admin();
+    let call = || RestCall::new("DELETE", &admin, target(name));
+    let reply = send_change(cx, "erasing", condition, call)?;
     let left = if reply.body.is_empty() { None } else { watch(cx, reply.read()?, wait)? };
     let line = match (cx.printer.format, left) {
         (OutputFormat::Json, left) => {
@@ -145,7 +219,7 @@ fn drop_space(
     Ok(cx.printer.line(&line)?)
 }
 
-/// Reports each step until `space` is active. Returns `None` once it is dropped and erased.
+/// Reports each step until `space` is settled. Returns `None` once it is dropped and erased.
 fn watch(
     cx: &CommandContext<'_>,
     mut space: SpaceBody,
@@ -153,7 +227,7 @@ fn watch(
 ) -> Result<Option<SpaceBody>, CliError> {
     let began = Instant::now();
     let mut reported = String::new();
-    while space.state != "active" && !wait.no_wait {
+    while !space.is_settled() && !wait.no_wait {
         let progress = progress(&space);
         if began.elapsed().as_secs() >= wait.timeout_s {
             return Err(CliError::SpaceUnsettled { progress });
@@ -180,8 +254,9 @@ fn watch(
 fn progress(space: &SpaceBody) -> String {
     let copies = space.copies.iter().filter(|copy| copy.state != "member");
     let steps = copies.map(|copy| format!("{} is {}", copy.region, copy.state));
+    let outage = (space.state == "unavailable").then(|| "no copy answers".to_owned());
     let failure = space.here.error.iter().map(|error| format!("failed here: {error}"));
-    plain(&steps.chain(failure).collect::<Vec<_>>().join(", "))
+    plain(&steps.chain(outage).chain(failure).collect::<Vec<_>>().join(", "))
 }
 
 fn print_rows(cx: &mut CommandContext<'_>, spaces: &[SpaceBody]) -> Result<(), CliError> {

@@ -68,9 +68,9 @@ impl DemoSpace {
             let space = self.clone();
             match tokio::task::spawn_blocking(move || space.try_create(&client, &listeners)).await?
             {
-                // A region that has not heard of the space yet answers 404.
+                // A region that has not heard of the space yet answers 404, and 412 if it is asked to create it.
                 Err(CliError::Refused(problem))
-                    if (!problem.is_final() || problem.status == 404)
+                    if (!problem.is_final() || matches!(problem.status, 404 | 412))
                         && Instant::now() < deadline => {}
                 result => {
                     return result
@@ -92,7 +92,8 @@ impl DemoSpace {
         match client.send(call("GET")) {
             Err(CliError::Refused(problem)) if problem.status == 404 => {
                 let goal = json!({"regions": self.regions, "witness": self.witness});
-                client.send(call("PUT").json(goal.to_string()))?
+                let absent = vec![("If-None-Match", "*".to_owned())];
+                client.send(call("PUT").headers(absent).json(goal.to_string()))?
             }
             found => found?,
         };

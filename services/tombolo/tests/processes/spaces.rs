@@ -2,6 +2,7 @@
 
 mod backups;
 mod changes;
+mod conditions;
 mod list;
 mod listeners;
 mod memory;

@@ -1,11 +1,12 @@
-//! These commands change the list of spaces. Each is decided on the latest agreed list, and may be repeated.
+//! These commands change the list of spaces. Each is decided on the latest agreed list, and a repetition changes nothing.
 //!
 //! A live space always keeps a serving copy. A copy ends only by its region's report, or by that region's loss.
 
 use tombolo_causality::RegionId;
 
 use super::{
-    CopyState, Outside, Space, SpaceCopy, SpaceGoal, SpaceId, SpaceName, SpaceRefusal, Spaces,
+    CopyState, Outside, Space, SpaceCondition, SpaceCopy, SpaceGoal, SpaceId, SpaceName,
+    SpaceRefusal, Spaces,
 };
 use crate::Membership;
 
@@ -20,13 +21,20 @@ pub enum SpaceCommand {
         id: SpaceId,
         /// Its wanted state.
         goal: SpaceGoal,
+        /// Its expected state.
+        condition: SpaceCondition,
         /// The region that was called.
         caller: RegionId,
         /// The copies that the caller's memory bound allows.
         copies_max: usize,
     },
     /// Drops a space.
-    Drop(SpaceName),
+    Drop {
+        /// Its name.
+        name: SpaceName,
+        /// Its expected state.
+        condition: SpaceCondition,
+    },
     /// Ends the states of these copies, if they are still listed in this way.
     Finish(Vec<(SpaceId, SpaceCopy)>),
     /// Gives up the copies and votes of a region that is lost.
@@ -46,10 +54,13 @@ impl Spaces {
         cluster: &Membership,
     ) -> Result<Vec<Space>, SpaceRefusal> {
         let mut changed = match command {
-            SpaceCommand::Put { name, .. } | SpaceCommand::Drop(name) if name.is_default() => {
+            SpaceCommand::Put { name, .. } | SpaceCommand::Drop { name, .. }
+                if name.is_default() =>
+            {
                 return Err(SpaceRefusal::Default);
             }
-            SpaceCommand::Put { name, id, goal, caller, copies_max } => {
+            SpaceCommand::Put { name, id, goal, condition, caller, copies_max } => {
+                condition.check(*name, self.named(*name))?;
                 let mut space = match self.named(*name) {
                     Some(space) => space.clone(),
                     None => self.unfounded(*name, *id)?,
@@ -58,7 +69,7 @@ impl Spaces {
                 self.check_room(&space, *caller, *copies_max)?;
                 vec![space]
             }
-            SpaceCommand::Drop(name) => vec![self.dropped(*name)?],
+            SpaceCommand::Drop { name, condition } => vec![self.dropped(*name, condition)?],
             SpaceCommand::Finish(copies) => self.finished(copies),
             SpaceCommand::Lose(region) => self.without(*region)?,
         };
@@ -114,8 +125,9 @@ impl Spaces {
         Ok(())
     }
 
-    fn dropped(&self, name: SpaceName) -> Result<Space, SpaceRefusal> {
+    fn dropped(&self, name: SpaceName, condition: &SpaceCondition) -> Result<Space, SpaceRefusal> {
         let present = self.named(name).ok_or(SpaceRefusal::Unknown(name))?;
+        condition.check(name, Some(present))?;
         let mut space = Space { is_dropped: true, ..present.clone() };
         for copy in present.copies.iter().filter(|copy| copy.state.runs()) {
             space.set_state(copy.region, CopyState::Erasing, self.next_version());

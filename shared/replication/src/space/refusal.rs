@@ -12,6 +12,15 @@ pub enum SpaceRefusal {
     /// No live space has that name.
     #[error("space \"{0}\" not found")]
     Unknown(SpaceName),
+    /// The call's condition expects no space of that name.
+    #[error("space \"{0}\" already exists")]
+    Exists(SpaceName),
+    /// The call's condition expects a space of that name.
+    #[error("space \"{0}\" does not exist")]
+    Missing(SpaceName),
+    /// The call's condition names another tag.
+    #[error("space \"{0}\" has changed since it was read; check it with `tombolo spaces`")]
+    Changed(SpaceName),
     /// The call names `default`.
     #[error(
         "the space \"default\" cannot be changed or dropped: every member of the cluster holds it"
@@ -84,6 +93,7 @@ impl SpaceRefusal {
     pub fn code(&self) -> ErrorCode {
         match self {
             Self::Unknown(_) => ErrorCode::NoSuchSpace,
+            Self::Exists(_) | Self::Missing(_) | Self::Changed(_) => ErrorCode::VersionMismatch,
             Self::Default => ErrorCode::BadSpace,
             Self::NoRegions
             | Self::Repeated(_)

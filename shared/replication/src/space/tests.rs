@@ -1,5 +1,6 @@
 //! These tests decide commands as a leader does, in a cluster of the regions a to e.
 
+mod conditions;
 mod laws;
 
 use tombolo_causality::{HybridTimestamp, Incarnation, ReplicaId, VersionVector};
@@ -77,6 +78,7 @@ impl ListedCluster {
             name: name(space),
             id,
             goal,
+            condition: SpaceCondition::Always,
             caller: region("a"),
             copies_max: self.copies_max,
         }
@@ -87,7 +89,7 @@ impl ListedCluster {
     }
 
     fn drop_space(&mut self, space: &str) -> Result<bool, SpaceRefusal> {
-        self.run(&SpaceCommand::Drop(name(space)))
+        self.run(&SpaceCommand::Drop { name: name(space), condition: SpaceCondition::Always })
     }
 
     fn reports(&self) -> Vec<(SpaceId, SpaceCopy)> {
@@ -297,4 +299,18 @@ fn two_promoted_sides_keep_both_new_spaces_and_a_drop() {
     assert_eq!(right.joined(&left), joined);
     right.catalog.record_spaces(left.catalog.space_records());
     assert_eq!(right.catalog, joined);
+}
+
+#[test]
+fn the_first_serving_member_stands_for_a_region_that_does_not_serve() {
+    let mut cluster = ListedCluster::with(goal("a b c"));
+    cluster.put("s", goal("b c d")).unwrap();
+    let members = ["a", "b", "c", "d"].map(region);
+    let substitute = |named, members| cluster.first().substitute(region(named), members);
+    assert_eq!(substitute("c", &members[..]), Some(region("c")));
+    for named in ["a", "d", "e"] {
+        assert_eq!(substitute(named, &members[..]), Some(region("b")), "{named}");
+    }
+    assert_eq!(substitute("b", &members[2..]), Some(region("c")));
+    assert_eq!(substitute("b", &members[..1]), None);
 }

@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 
 use tokio::time::{sleep, timeout};
 use tombolo_replication::space::{
-    Space, SpaceCommand, SpaceGoal, SpaceId, SpaceName, SpaceRefusal, Spaces,
+    Space, SpaceCommand, SpaceCondition, SpaceGoal, SpaceId, SpaceName, SpaceRefusal, Spaces,
 };
 
 use super::Cluster;
@@ -29,11 +29,13 @@ impl Cluster<'_> {
         self,
         name: SpaceName,
         goal: SpaceGoal,
+        condition: SpaceCondition,
     ) -> Result<(Space, bool), TableError> {
         let id = random().map_err(|error| SubmitError::Unreadable { detail: error.to_string() })?;
         let id = SpaceId(id);
         let copies_max = self.0.settings().spaces_max();
-        let command = SpaceCommand::Put { name, id, goal, caller: self.0.name(), copies_max };
+        let caller = self.0.name();
+        let command = SpaceCommand::Put { name, id, goal, condition, caller, copies_max };
         let list = self.call_spaces(command).await?;
         // Another call may have dropped it since.
         let space = list.get(id).or(list.named(name));
@@ -43,8 +45,12 @@ impl Cluster<'_> {
     }
 
     /// Drops a space. Returns it if some copies are not erased yet.
-    pub async fn drop_space(self, name: SpaceName) -> Result<Option<Space>, TableError> {
-        let list = self.call_spaces(SpaceCommand::Drop(name)).await?;
+    pub async fn drop_space(
+        self,
+        name: SpaceName,
+        condition: SpaceCondition,
+    ) -> Result<Option<Space>, TableError> {
+        let list = self.call_spaces(SpaceCommand::Drop { name, condition }).await?;
         let dropped = list.all.iter().rfind(|space| space.name == name && space.is_dropped);
         let Some(space) = dropped else { return Ok(None) };
         let space = self.settled(space).await;
@@ -55,7 +61,10 @@ impl Cluster<'_> {
     async fn call_spaces(self, command: SpaceCommand) -> Result<Arc<Spaces>, TableError> {
         let order = &self.0.tables.catalog_order;
         order.require(Spaces::PROTOCOL_MIN).await?;
-        if let Agreed::Done(dot) = order.agree_on_spaces(command).await? {
+        let agreed = order.agree_on_spaces(command).await;
+        // A refused caller reads the list next, and must find the cause there.
+        self.publish_spaces();
+        if let Agreed::Done(dot) = agreed? {
             order.confirm(dot, ConfirmationScope::Here).await?;
         }
         Ok(Arc::clone(self.0.data().view().catalog().spaces()))
@@ -79,6 +88,9 @@ impl Cluster<'_> {
     }
 
     /// Tells the process the visible list and the members' addresses, if this is `default`.
+    ///
+    /// An older list replaces a newer one. A follower has replayed the whole journal before it calls this, so only a
+    /// restored database takes the list back.
     pub(crate) fn publish_spaces(self) {
         if self.0.settings().space.is_some() {
             return;
@@ -88,9 +100,7 @@ impl Cluster<'_> {
             let view = self.0.data().view();
             let list = view.catalog().spaces();
             let awaits_catalog = awaits_data || (self.0.transfer.is_running() && list.version == 0);
-            // A new follower begins at an earlier point of the journal.
-            let is_older = known.list.as_ref().is_some_and(|known| list.version < known.version);
-            if awaits_catalog || (is_older && self.0.health().is_follower()) {
+            if awaits_catalog {
                 return;
             }
             known.list = Some(Arc::clone(list));

@@ -99,7 +99,7 @@ routes! {
     Spaces = admin("/v1/spaces").get(AnySpace).with(&[NeedsData, PeersRead]);
     Space = admin("/v1/spaces/{name}")
         .get(AnySpace).put(AllSpaces(Administer)).delete(AllSpaces(Administer))
-        .with(&[NeedsData]);
+        .with(&[NeedsData, PeersRead]);
     Promotion = admin("/v1/promotion").post(Cluster(Operate));
     Failover = admin("/v1/failover").post(Cluster(Operate));
     Settings = admin("/v1/settings").get(Scope(Monitor)).with(&[PeersRead]);

@@ -105,8 +105,14 @@ impl Api {
             Route::Members if is_read => Ok(members::list(cx)),
             Route::Members => Box::pin(members::add(cx, request)).await,
             Route::Member => Box::pin(members::remove(cx, request)).await,
-            Route::Spaces => Ok(spaces::list(cx, request)),
-            Route::Space if is_read => spaces::get(cx, request),
+            Route::Spaces => {
+                let backend = ConsoleBackend::new(self.clone(), request.headers);
+                Ok(Box::pin(spaces::list(cx, request, &backend)).await)
+            }
+            Route::Space if is_read => {
+                let backend = ConsoleBackend::new(self.clone(), request.headers);
+                Box::pin(spaces::get(cx, request, &backend)).await
+            }
             Route::Space if verb == Verb::Put => Box::pin(spaces::put(cx, request)).await,
             Route::Space => Box::pin(spaces::delete(cx, request)).await,
             Route::RedisKey if is_read => Box::pin(redis_key::get(cx, request)).await,

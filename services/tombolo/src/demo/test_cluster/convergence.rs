@@ -63,12 +63,14 @@ impl Observer {
         let mut members = BTreeMap::<_, Vec<_>>::new();
         for region in regions {
             let SpacesBody { spaces } = serde_json::from_str(&self.text(region, "/v1/spaces")?)?;
-            for SpaceBody { name, state, regions: listed, .. } in spaces {
+            for space in spaces {
+                let is_settled = space.is_settled();
+                let SpaceBody { name, state, regions: listed, .. } = space;
                 if name == SpaceName::DEFAULT || state == "dropping" {
                     continue;
                 }
                 let may_change = !matches!(condition, Condition::Elected);
-                ensure!(may_change || state == "active", "the space {name} is {state}");
+                ensure!(may_change || is_settled, "the space {name} is {state}");
                 if listed.contains(&region.name.to_string()) {
                     let admin_url = format!("{}/spaces/{name}", region.admin_url);
                     members

@@ -1,6 +1,7 @@
 //! The database of running nodes is dropped, and an operator restores it or begins anew.
 
 use super::NodePair;
+use crate::spaces::{await_ready, create};
 use crate::support::{CliRun, LocalRegion, eventually, item};
 
 fn await_waiting(node: &LocalRegion) {
@@ -38,12 +39,19 @@ fn nodes_answer_503_until_the_data_is_back_or_an_operator_says_so() {
     };
     holder.put("t", "k", 1);
     database.run_program("pg_dump", &["-Fc", "-f", "dump", &url]).unwrap();
+    create("later", [holder]);
+    await_ready(follower, "later");
 
     empty();
     let examined = CliRun::standalone(&["doctor", "--config", file]);
     assert!(examined.out.contains("tombolo storage-init"), "{examined:?}");
     database.run_program("pg_restore", &["--jobs=2", "-d", &url, "dump"]).unwrap();
     await_status(200);
+    for node in [holder, follower] {
+        eventually("the node has the restored list of spaces", || {
+            node.in_space("later").call("GET", "/v1/tables", None).body["code"] == "no_such_space"
+        });
+    }
 
     empty();
     CliRun::standalone(&["storage-init", "--config", file]).expect(0);

@@ -6,6 +6,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::{await_space, create, directory, listed, put_space};
+use crate::agreement::wait_for_voters;
 use crate::support::{
     CliRun, Distance, LocalCluster, LocalRegion, column, eventually, files, home_at, item,
 };
@@ -70,7 +71,10 @@ fn a_region_hands_over_all_that_it_has_before_it_erases_its_copy() {
         member.send_admin("POST", "/v1/backups", Some(&json!({"path": path}))).expect(201);
         path
     });
-    alter(cluster.at("a"), &["b"]);
+    let leave = ["spaces", "alter", "eu", "--regions=b", "--no-wait"];
+    let warning = CliRun::at(cluster.at("b"), &leave).expect_notes().errors;
+    let is_named = |backup: &Path| warning.contains(backup.to_str().unwrap());
+    assert!(is_named(&backup_of_a) && !is_named(&backup_of_b), "{warning}");
     cluster.at_mut("a").crash_and_start();
     let space = await_space(cluster.at("a"), "eu", "/here/status", "serving");
     assert_eq!(column(&space["copies"], "state"), json!(["leaving", "member"]));
@@ -112,4 +116,34 @@ fn a_region_hands_over_all_that_it_has_before_it_erases_its_copy() {
     await_regions(cluster.at("a"), &["a"]);
     assert!(!copy_of_b.exists());
     assert_eq!(a.value("notes", "last"), MARKER);
+}
+
+#[test]
+fn a_backup_of_the_leaving_copy_outlives_the_only_remaining_member() {
+    let backups = tempfile::tempdir().unwrap();
+    let mut cluster = LocalCluster::start_with(Distance::None, &|settings| {
+        settings.backup.directory = backups.path().to_str().unwrap().parse().unwrap();
+    });
+    let [eu, _] = create("eu", [cluster.at("a"), cluster.at("b")]);
+    eu.define("notes", "register");
+    wait_for_voters(cluster.at("a"), &["a", "b", "c"]);
+    cluster.at_mut("b").kill();
+    eu.put("notes", "last", MARKER);
+    let a = cluster.at("a");
+    a.wait_leader(&["b"]);
+    alter(a, &["b"]);
+    assert_eq!(column(&listed(a, "eu")["copies"], "state"), json!(["leaving", "member"]));
+
+    let run = |words: &[&str]| {
+        let done = CliRun::at(a, words);
+        assert_eq!(done.code, 0, "{done:?}");
+    };
+    let rescue = backups.path().join("spaces/eu/rescue");
+    let rescue = rescue.to_str().unwrap();
+    run(&["backup", rescue, "--space=eu"]);
+    run(&["spaces", "drop", "eu", "--no-wait"]);
+    eventually("b is removed", || CliRun::at(a, &["members", "remove", "b", "--lost"]).code == 0);
+    create("eu", [a]);
+    run(&["restore", "--from", rescue, "--table=notes", "--as=notes", "--space=eu"]);
+    assert_eq!(eu.value("notes", "last"), MARKER);
 }

@@ -72,6 +72,8 @@ fn the_list_keeps_a_space_until_its_last_copy_is_erased() {
     cluster.at_mut("c").kill();
     let a = cluster.at("a");
     a.wait_leader(&["c"]);
+    await_space(a, "eu", "/state", "unavailable");
+    assert!(run(a, "spaces").expect(0).out.contains("no copy answers"));
     assert_fails(a, "spaces drop eu --timeout-s 0", 1, "c is erasing");
     assert_fails(a, "spaces alter eu --regions a", 3, "has been dropped");
     cluster.at_mut("a").crash_and_start();
@@ -103,6 +105,9 @@ fn members_that_have_all_lost_a_space_do_not_serve_it_empty() {
         let failed = await_space(cluster.at(name), "eu", "/here/status", "failed");
         assert!(failed["here"]["error"].as_str().unwrap().contains("tombolo restore --space eu"));
     }
+    for name in ["a", "c"] {
+        await_space(cluster.at(name), "eu", "/state", "unavailable");
+    }
 
     let region = cluster.at_mut("a");
     region.kill();
@@ -110,4 +115,5 @@ fn members_that_have_all_lost_a_space_do_not_serve_it_empty() {
     fs::rename(region.data_dir.with_extension("aside"), region.data_dir.join("spaces")).unwrap();
     region.start();
     assert_eq!(await_ready(&b, "eu").value("t", "k"), 1);
+    await_space(cluster.at("c"), "eu", "/state", "active");
 }

@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 
 use serde_json::json;
+use tombolo_settings::Settings;
 
 use super::create;
 use crate::support::{
-    LocalCluster, RegionClient, RespClient, eventually, free_address, item, listen_for_redis,
+    Distance, LocalCluster, RegionClient, RespClient, eventually, free_address, item,
+    listen_for_redis,
 };
 use crate::traces::{MockCollector, PUT, put_traced, text};
 
@@ -64,6 +66,23 @@ fn one_process_keeps_its_spaces_apart() {
     create("eu", [a]);
     assert_eq!(connect().ask("EXISTS k"), "0");
     assert_eq!(plain.ask("GET k"), "plain");
+}
+
+#[test]
+fn a_redis_home_outside_a_space_stands_for_its_first_member() {
+    let cluster = LocalCluster::start_with(Distance::None, &|settings| {
+        settings.redis.home = "a".parse().ok();
+        settings.space_mut("eu".parse().unwrap()).redis = Some(free_address());
+    });
+    let [b, _] = create("eu", [cluster.at("b"), cluster.at("c")]);
+    let connect = |name| {
+        let settings = Settings::load(&cluster.at(name).settings_file, []).unwrap();
+        RespClient::connect(settings.spaces.values().next().unwrap().redis.unwrap()).unwrap()
+    };
+    assert_eq!(connect("b").ask("SET lock b NX"), "OK");
+    eventually("c knows the database", || connect("c").ask("GET lock") == "b");
+    assert_eq!(connect("c").ask("SET lock c NX"), "nil");
+    assert_eq!(b.get("/v1/tables/redis-0")["strategy"]["home"], "b");
 }
 
 /// No prefix that is almost right may reach the table of `default`.

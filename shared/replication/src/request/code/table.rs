@@ -141,7 +141,7 @@ error_codes! {
         remedy: "If another region has just written it, read with that write's [session](read-levels.md#sessions)."
     VersionMismatch("version_mismatch", 412, NotApplied, Final, "Precondition failed")
         meaning: "The `If-Match` or `If-None-Match` condition failed."
-        remedy: "Read the item or table again, and decide anew."
+        remedy: "Read the item, table or space again, and decide anew."
     BadPatch("bad_patch", 400, NotApplied, Final, "Invalid patch")
         meaning: "The body of a `PATCH` is not a valid operation."
         remedy: "See the [operations of each type](tables.md)."
@@ -316,7 +316,7 @@ error_codes! {
         meaning: "The change would leave a space without its data, names a region that is still leaving, or removes a member that a space needs."
         remedy: "Take the step that `detail` names. See [the rules](space-settings.md#rules)."
     TooManySpaces("too_many_spaces", 422, NotApplied, Final, "Too many spaces")
-        meaning: "The cluster has its maximum of spaces, or the region's memory bound allows no more."
+        meaning: "The cluster has its maximum of spaces, or the region's memory bound or its open files allow no more."
         remedy: "Drop a space, or do what `detail` names."
 
     ["Members, links and backups"]

@@ -19,7 +19,7 @@ fn draw(
     let regions: Vec<_> =
         (0..REGIONS.len()).filter(|bit| set & (1 << bit) != 0).map(|bit| REGIONS[bit]).collect();
     match kind % 16 {
-        0 => SpaceCommand::Drop(name(space)),
+        0 => SpaceCommand::Drop { name: name(space), condition: SpaceCondition::Always },
         1 => SpaceCommand::Lose(region(one)),
         2 => cluster.put_command(space, witnessed(&regions.join(" "), one)),
         3..9 => cluster.put_command(space, goal(&regions.join(" "))),
@@ -32,7 +32,7 @@ fn allows(command: &SpaceCommand, id: SpaceId, before: SpaceCopy, after: CopySta
     match command {
         SpaceCommand::Put { .. } if before.state.has_ended() => after == CopyState::Joining,
         SpaceCommand::Put { .. } => before.state.stays() && after == CopyState::Leaving,
-        SpaceCommand::Drop(_) => before.state.runs() && after == CopyState::Erasing,
+        SpaceCommand::Drop { .. } => before.state.runs() && after == CopyState::Erasing,
         SpaceCommand::Finish(reports) => {
             reports.contains(&(id, before)) && before.state.after_report() == Some(after)
         }
