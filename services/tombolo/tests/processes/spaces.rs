@@ -3,6 +3,7 @@
 mod all_spaces;
 mod backups;
 mod changes;
+mod conditions;
 mod every_command;
 mod list;
 mod listeners;
