@@ -168,7 +168,8 @@ impl Archive {
         journal: &JournalReader,
         mut point: ArchivePoint,
     ) -> Result<Self, ArchiveError> {
-        if point.author != self.end.author {
+        // A restart beside an absent peer begins a new incarnation too, but keeps the journal.
+        if point.author != self.end.author && point.journal < self.end.journal {
             return Err(ArchiveGap::OtherHistory.into());
         }
         // A restart forgets when a member was last heard.

@@ -278,6 +278,21 @@ fn an_archive_ends_where_the_journal_does_not_continue_it() {
 }
 
 #[test]
+fn a_new_incarnation_continues_the_archive_only_with_the_same_journal() {
+    let mut region = Region::new();
+    let folder = region.back_up(100);
+    let author = ReplicaId::new(replica("here").region, Incarnation(77));
+    region.put(110, "a", 1);
+    let restarted = ArchivePoint { author, ..region.point(120) };
+    folder.resume().add_piece(&region.store.reader, restarted).unwrap();
+    assert_eq!(digest_at(&folder, 120), region.digest());
+
+    let restored = ArchivePoint { journal: region.store.reader.first(), ..region.point(130) };
+    let added = folder.resume().add_piece(&region.store.reader, restored);
+    assert!(matches!(added, Err(ArchiveError::Gap(ArchiveGap::OtherHistory))), "{added:?}");
+}
+
+#[test]
 fn a_corrupt_or_foreign_piece_fails_the_restore_and_is_named() {
     let [mut region, mut other] = [Region::new(), Region::new()];
     other.put(50, "b", 1);
