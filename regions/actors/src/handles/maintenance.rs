@@ -56,10 +56,11 @@ impl<'a> Maintenance<'a> {
     /// Returns the current view, and the point at which an archive can begin or a piece can end. Returns `None` while
     /// the region may lack a part of its data.
     pub fn archive_point(self) -> Option<(Arc<View>, ArchivePoint)> {
-        let view = self.0.data().complete_view().ok()?;
-        let time_ms = self.0.data().clock_ms();
-        let heard = self.0.peers().heard_until_ms(&view, time_ms);
-        let point = ArchivePoint::new(&view, self.0.replica(), time_ms, heard);
+        let data = self.0.data();
+        // The links also count the changes of any newer view, so they are asked before the view is loaded.
+        let heard = self.0.peers().heard_until_ms(&data.view(), data.clock_ms());
+        let view = data.complete_view().ok()?;
+        let point = ArchivePoint::new(&view, self.0.replica(), data.clock_ms(), heard);
         Some((view, point))
     }
 

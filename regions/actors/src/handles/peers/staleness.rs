@@ -50,7 +50,7 @@ impl Peers<'_> {
         now_ms.saturating_sub(staleness_ms.unwrap_or(0))
     }
 
-    /// Returns, for each other member, a time before which `view` has all its writes. It is 0 before its first answer.
+    /// Returns, for each other member, a time before which this region has all its writes. It is 0 before its first answer.
     pub(crate) fn heard_until_ms(self, view: &View, now_ms: u64) -> BTreeMap<RegionId, u64> {
         let heard = |it: Staleness| Some((it.behind?, now_ms.saturating_sub(it.ms)));
         self.against_each(view).filter_map(heard).collect()
