@@ -77,6 +77,7 @@ counted! {
         DatabaseRestarted => "database restarted",
         DatabaseRolledBack => "database restored to an earlier time",
         HolderFrozen => "holder frozen until after a takeover",
+        ArchiverCrashed => "crash of an archiver",
         HistoryForked => "forked copy of a directory restored",
         DiskHung => "disk hangs",
         DialsOutBarred => "region cannot dial",
@@ -231,6 +232,11 @@ counted! {
         LostSessionTold => "session told of a lost write",
         SurvivingVersionPassed => "version of surviving writes accepted",
         SurvivingPositionPassed => "position of surviving writes continued",
+        ArchiveEnded => "archive ended by a gap",
+        RestoredToTime => "restore to a time compared with its changes",
+        LaterArchiveRestored => "late change restored from a later backup's archive",
+        LeftOutWithItsCause => "change left out of a restore with its cause",
+        MemberUnheard => "member named as unheard by a restore",
         HomeMoved => "home moved by an operator",
         FailoverSeen => "unplanned failover seen by a region",
         Promoted => "survivor promoted",
@@ -258,8 +264,8 @@ impl PathKind {
     }
 
     /// Returns true if only the worlds of [`crate::WorldPlan::application`], [`crate::WorldPlan::stock`],
-    /// [`crate::WorldPlan::devices`], [`crate::WorldPlan::retries`], [`crate::WorldPlan::failovers`] or
-    /// [`crate::WorldPlan::snapshots`] take this path.
+    /// [`crate::WorldPlan::devices`], [`crate::WorldPlan::retries`], [`crate::WorldPlan::failovers`],
+    /// [`crate::WorldPlan::snapshots`] or [`crate::WorldPlan::archives`] take this path.
     pub fn is_application_only(self) -> bool {
         (Self::Transferred..Self::HomeMoved).contains(&self)
     }

@@ -55,6 +55,8 @@ pub enum Invariant {
     Told,
     /// A loss that a peer can notice is on record, and none is invented.
     Recorded,
+    /// An archive loses nothing, and a restore to a time has the changes of that time with their causes.
+    Restorable,
     /// After healing every table serves in every region.
     Available,
     /// A failover or a cut link fails no call in a healthy region, and a cut link moves no home.
@@ -94,6 +96,7 @@ impl Invariant {
             Self::Spaces => "the list of spaces loses no change and invents no erasure",
             Self::Told => "a token is refused if it saw a lost write, and only then",
             Self::Recorded => "every noticeable loss is on record, and none is invented",
+            Self::Restorable => "a restore to a time has the changes of that time, and no others",
             Self::Available => "every table serves after the faults end",
             Self::Uninterrupted => "one fault only delays the clients of healthy regions",
             Self::Majority => "a majority can decide, and so can a promoted survivor",

@@ -27,6 +27,8 @@ pub enum Mutant {
     ResendKeyIgnored,
     /// A position of the feed is never taken back, so it skips the changes that a deposed home ships later.
     StrandedChangesSkipped,
+    /// A restore to a time picks its changes by their stamps alone.
+    CutByStamp,
 }
 
 impl Mutant {
@@ -41,6 +43,7 @@ impl Mutant {
         Self::StartIdsIgnored,
         Self::ResendKeyIgnored,
         Self::StrandedChangesSkipped,
+        Self::CutByStamp,
     ];
 
     /// Returns the name of the scenario that shows it.
@@ -54,6 +57,7 @@ impl Mutant {
             Self::CombinedReplyDropped => "Redis clients whose home is cut off",
             Self::StartIdsIgnored => "a move to a copy and back",
             Self::ResendKeyIgnored | Self::StrandedChangesSkipped => "failovers under load",
+            Self::CutByStamp => "archives with a clock behind",
         }
     }
 
@@ -69,6 +73,7 @@ impl Mutant {
             Self::StartIdsIgnored => "start ids ignored",
             Self::ResendKeyIgnored => "key of a resend ignored",
             Self::StrandedChangesSkipped => "stranded changes skipped",
+            Self::CutByStamp => "cut by stamp alone",
         }
     }
 }

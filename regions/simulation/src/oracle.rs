@@ -11,6 +11,7 @@ mod item;
 mod members;
 mod quarantined;
 mod recovery;
+mod restores;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

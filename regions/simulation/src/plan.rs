@@ -1,5 +1,6 @@
 //! A plan derives a world's size, faults and region settings from a seed.
 
+mod archives;
 mod databases;
 mod failovers;
 mod retries;
@@ -98,6 +99,8 @@ pub struct WorldPlan {
     pub(crate) has_databases: bool,
     /// True if the world puts images back, and checks only its clients' tokens.
     pub(crate) has_snapshots: bool,
+    /// The mean time between two pieces of an archive, in simulated ms, if the regions have archives.
+    pub(crate) archive_every_ms: Option<u64>,
     /// True if ordinary items count as large.
     pub(crate) has_tiny_thresholds: bool,
     /// True if a witness votes beside the regions. Such a world changes no members.
@@ -206,6 +209,7 @@ impl WorldPlan {
             has_failovers: false,
             has_databases: false,
             has_snapshots: false,
+            archive_every_ms: None,
             has_tiny_thresholds: false,
             has_witness: false,
             scenario: None,

@@ -5,6 +5,7 @@
 //! scenarios meet every fault and path of a swarm, and each planted bug has one that shows it.
 
 mod application;
+mod archives;
 mod cluster;
 mod databases;
 mod disks;
@@ -45,7 +46,7 @@ impl Scenario {
         [disks::ALL, links::ALL, transfers::ALL, cluster::ALL, snapshots::ALL]
             .into_iter()
             .chain(workloads)
-            .chain([retries::ALL, failovers::ALL])
+            .chain([retries::ALL, failovers::ALL, archives::ALL])
             .flatten()
     }
 

@@ -27,6 +27,8 @@ pub(crate) enum ScheduledEvent {
     StartWitness,
     /// A promotion goes on.
     Promotion,
+    /// A region's archiver runs one round.
+    Archive { region: RegionIndex },
 }
 
 /// The repair or next step of a fault.

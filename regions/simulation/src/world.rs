@@ -1,5 +1,6 @@
 //! A world runs regions, network, clients and faults on one thread in seeded virtual time.
 
+mod archives;
 mod backups;
 mod checks;
 mod convergence;
@@ -104,6 +105,7 @@ pub(crate) struct World {
     images: Vec<Option<DiskCopy>>,
     /// The last backup of each region that is to be restored.
     backups: BTreeMap<RegionIndex, DiskCopy>,
+    archives: Option<archives::Archives>,
     duplicates: duplicates::DuplicateProcesses,
     /// The regions whose history may have forked, with the fork points.
     forks: BTreeMap<RegionIndex, ForkPoints>,
@@ -252,6 +254,7 @@ impl World {
             promotion: None,
             director: director::Director::default(),
             backups: BTreeMap::new(),
+            archives: env.plan.archive_every_ms.map(|_| archives::Archives::default()),
             duplicates: duplicates::DuplicateProcesses::default(),
             forks: BTreeMap::new(),
             forked_starts: BTreeSet::new(),
@@ -298,6 +301,7 @@ impl World {
             self.env.queue.schedule(0, ScheduledEvent::Restart(region.process()));
         }
         self.start_witness();
+        (0..self.regions.len()).for_each(|region| self.schedule_archiver(region));
         if self.env.plan.has_strategies {
             self.begin_workload();
         }
@@ -323,12 +327,14 @@ impl World {
                 self.events += 1;
                 self.env.trace.word(self.env.now_us);
                 self.handle_scheduled(event);
+                self.note_clocks();
             } else if self.healed && self.workload.is_none() && self.is_over() {
                 break;
             } else {
                 self.wait_for_event().await;
             }
         }
+        self.check_archives();
         self.end()
     }
 
@@ -355,6 +361,10 @@ impl World {
             ScheduledEvent::Heal => self.heal(),
             ScheduledEvent::StartWitness => self.start_witness(),
             ScheduledEvent::Promotion => self.advance_promotion(),
+            ScheduledEvent::Archive { region } => {
+                self.run_archiver(region);
+                self.schedule_archiver(region);
+            }
             ScheduledEvent::MemberCommand { number } => self.send_member_command(number),
             ScheduledEvent::Restart(process) => {
                 if self.is_current(process) {

@@ -82,6 +82,8 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
             WorldPlan::retries(seed)
         } else if arguments.failovers {
             WorldPlan::failovers(seed)
+        } else if arguments.archives {
+            WorldPlan::archives(seed)
         } else if arguments.strategies {
             WorldPlan::occasional_outage(seed).unwrap_or_else(|| WorldPlan::strategies(seed))
         } else {
@@ -282,6 +284,8 @@ fn explain(arguments: &Simulate, plan: &WorldPlan, failed: &FailedWorld) -> io::
         format!("--retries --run-ms {}", smallest.run_ms)
     } else if arguments.failovers {
         format!("--failovers --run-ms {}", smallest.run_ms)
+    } else if arguments.archives {
+        format!("--archives --run-ms {}", smallest.run_ms)
     } else if arguments.strategies {
         format!("--strategies --run-ms {}", smallest.run_ms)
     } else {

@@ -6,7 +6,7 @@ use crate::coverage::FaultKind as F;
 use crate::network::RegionIndex;
 
 /// The faults that work on a region's files.
-const FILE_FAULTS: [F; 14] = [
+pub(super) const FILE_FAULTS: [F; 14] = [
     F::CrashAtCall,
     F::CrashInRecovery,
     F::SyncFailed,

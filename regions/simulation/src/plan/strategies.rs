@@ -115,7 +115,7 @@ impl WorldPlan {
         Self { absent_region: Some("absent"), ..Self::three_or_five(seed) }
     }
 
-    fn three_or_five(seed: u64) -> Self {
+    pub(super) fn three_or_five(seed: u64) -> Self {
         let mut random = Random::new(seed ^ 0x40e5_0f7a);
         let mut plan = Self::single(seed, 1);
         plan.draw_thresholds();

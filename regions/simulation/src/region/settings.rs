@@ -47,6 +47,7 @@ pub(crate) fn settings(env: &WorldEnv, region: RegionId) -> Settings {
     settings.journal.journal_bytes_max = tuning.journal_bytes_max;
     settings.changes.bytes_max =
         Some(if env.plan.has_application { tuning.journal_bytes_max } else { 0 });
+    settings.backup.archive_interval = ms(env.plan.archive_every_ms.unwrap_or(0));
     settings.overlay.seal_bytes = tuning.seal_bytes;
     settings.overlay.sealed_layers_max = tuning.sealed_layers_max;
     settings.overlay.replay_bytes = tuning.replay_bytes;

@@ -52,6 +52,7 @@ impl World {
     }
 
     pub(super) fn dispatch(&mut self, region: RegionIndex, request: Request) {
+        self.note_request(request.client, request.number);
         let ProcessState::Open(machine, opened) = &self.regions[region].state else {
             let client = request.client;
             let number = request.number;
@@ -87,6 +88,9 @@ impl World {
     }
 
     pub(super) fn on_reply(&mut self, client: usize, number: u64, reply: SimulatedReply) {
+        if let SimulatedReply::Wrote { dot, .. } = &reply {
+            self.note_acknowledgement(*dot);
+        }
         match client {
             super::promotion::PROMOTER => {}
             OPERATOR => self.on_operator_reply(number, &reply),

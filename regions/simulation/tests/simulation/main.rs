@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
 mod application;
+mod archives;
 mod devices;
 mod documents;
 mod failovers;

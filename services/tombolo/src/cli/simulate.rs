@@ -44,6 +44,9 @@ pub(crate) struct Simulate {
     /// Fail a Redis home or cut a link in random worlds, and check that clients of healthy regions get no error.
     #[arg(long, group = "drawn")]
     pub(crate) failovers: bool,
+    /// Archive the changes of random worlds, and check restores to random times.
+    #[arg(long, group = "drawn")]
+    pub(crate) archives: bool,
     /// Run a scripted scenario, such as "a fork", to reach a state that random worlds seldom do.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["drawn", "mutants"])]
     pub(crate) scenario: Option<String>,

@@ -31,6 +31,7 @@ fn one_seed_gives_one_world_of_each_workload() {
         ("--snapshots", "10000"),
         ("--retries", "10000"),
         ("--failovers", "10000"),
+        ("--archives", "10000"),
     ] {
         let options = [workload, "--run-ms", run_ms];
         assert_eq!(trace(4, &options), trace(4, &options), "{workload}");
