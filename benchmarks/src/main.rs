@@ -4,6 +4,7 @@
 //! readable. They leave no process or data behind. They need Linux, because they read `/proc`.
 
 mod application;
+mod archive;
 mod arrivals;
 mod binary;
 mod cluster;
@@ -117,6 +118,8 @@ benchmarks! {
     Wire(wire::Options),
     /// Durable PUTs with TLS and tokens, compared with the same without.
     Security(security::Options),
+    /// Durable PUTs with an archive, compared with the same without, and the speed of a restore to a time.
+    Archive(archive::Options),
     /// Local write latency and replication delay, with realistic latency between regions.
     Latency(latency::Options),
     /// The same load on Redis, Kvrocks, Postgres, etcd and a Couch-compatible server.

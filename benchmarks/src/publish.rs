@@ -17,7 +17,7 @@ use crate::report::{BenchReport, progress, write_file};
 use crate::run::{BenchRun, Benchmark};
 
 /// The command lines to run. The longest benchmarks get less than their default sizes.
-pub(crate) const RUNS: [&str; 29] = [
+pub(crate) const RUNS: [&str; 30] = [
     "write --connections 1,64 --seconds 3 --rounds 6",
     "peers --rounds 4",
     "redis",
@@ -25,6 +25,7 @@ pub(crate) const RUNS: [&str; 29] = [
     "latency",
     "wire --rounds 6",
     "security",
+    "archive",
     "reactions",
     "batches",
     "scans",

@@ -21,7 +21,7 @@ const REDIS: &str = "peers --stores redis --rounds 8 --warm-up-seconds 0 --only-
 const DRAIN: &str = "heal --linked-writes 1000 --seconds 4";
 /// The command lines to run. Sensitive ones run three times and are judged together. Round counts are even,
 /// so both orders of the sides occur equally often.
-const RUNS: [&str; 26] = [
+const RUNS: [&str; 27] = [
     WRITE,
     LATENCY,
     REDIS,
@@ -32,6 +32,7 @@ const RUNS: [&str; 26] = [
     "application",
     "wire --rounds 6",
     "security",
+    "archive",
     "peers --stores postgres,pouchdb --rounds 2 --only-goals",
     WRITE,
     LATENCY,
@@ -158,7 +159,7 @@ mod tests {
         assert_eq!(lines("heal").unwrap(), ["heal", DRAIN, DRAIN]);
         let refusal = lines("Heal").unwrap_err().to_string();
         assert!(
-            refusal.contains("one of: application, batches, filters, growth, heal,"),
+            refusal.contains("one of: application, archive, batches, filters, growth, heal,"),
             "{refusal}"
         );
     }
