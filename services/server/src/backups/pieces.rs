@@ -1,9 +1,9 @@
 //! The pieces of a backup's archive are files in its folder. A restore to a time reads them one after another.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::io::{self, Read};
 use std::path::Path;
-use std::{fmt, fs, io};
+use std::{fmt, fs};
 
 use tombolo_storage::backup::archive::{PieceName, PieceSource};
 
@@ -29,12 +29,17 @@ pub(super) fn list_directory(folder: &Path) -> io::Result<PieceSizes> {
     Ok(sizes)
 }
 
-/// The archive of one backup, in a directory or in a bucket.
+/// The archive of one backup as of one moment, in a directory or in a bucket.
+///
+/// A running region replaces an empty last piece. Its successor would vouch for changes that the listing lacks, so
+/// that piece is read at once.
 pub struct FolderPieces<'a> {
     repository: &'a dyn Repository,
-    folder: &'a str,
-    /// The result of the latest listing.
-    sizes: RefCell<PieceSizes>,
+    folder: String,
+    sizes: PieceSizes,
+    chain: Vec<PieceName>,
+    /// The content of the last piece, if that has no frames.
+    empty_piece: Vec<u8>,
 }
 
 impl fmt::Debug for FolderPieces<'_> {
@@ -44,23 +49,50 @@ impl fmt::Debug for FolderPieces<'_> {
 }
 
 impl<'a> FolderPieces<'a> {
-    /// Takes the `sizes` that [`Repository::pieces`] has listed for `folder`.
-    pub fn new(repository: &'a dyn Repository, folder: &'a str, sizes: PieceSizes) -> Self {
-        Self { repository, folder, sizes: RefCell::new(sizes) }
+    /// Lists the archive in `folder`.
+    pub fn list(repository: &'a dyn Repository, folder: &str) -> io::Result<Self> {
+        let mut replaced = None;
+        loop {
+            let sizes = repository.pieces(folder, RetryTime::Long)?;
+            let chain = PieceName::chain(sizes.keys().copied());
+            let last = chain.last().copied().filter(|last| last.is_empty());
+            let folder = folder.to_owned();
+            let mut pieces = Self { repository, folder, sizes, chain, empty_piece: Vec::new() };
+            let Some(last) = last else { return Ok(pieces) };
+            match pieces.open(last).and_then(|mut file| file.read_to_end(&mut pieces.empty_piece)) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound && replaced != Some(last) => {
+                    replaced = Some(last);
+                }
+                read => return read.map(|_| pieces),
+            }
+        }
+    }
+
+    /// Returns the pieces that form the archive, in order.
+    pub fn chain(&self) -> &[PieceName] {
+        &self.chain
+    }
+
+    /// Returns the length of a piece, or 0 for an unknown one.
+    pub fn bytes(&self, name: PieceName) -> u64 {
+        self.sizes.get(&name).copied().unwrap_or(0)
+    }
+
+    fn open(&self, name: PieceName) -> io::Result<Box<dyn Read + Send>> {
+        self.repository.open_piece(&self.folder, name, self.bytes(name))
     }
 }
 
 impl PieceSource for FolderPieces<'_> {
     fn list_pieces(&self) -> io::Result<Vec<PieceName>> {
-        let sizes = self.repository.pieces(self.folder, RetryTime::Long)?;
-        let names = sizes.keys().copied().collect();
-        self.sizes.replace(sizes);
-        Ok(names)
+        Ok(self.chain.clone())
     }
 
-    fn open_piece(&self, name: PieceName) -> io::Result<Box<dyn io::Read + Send>> {
-        let bytes = self.sizes.borrow().get(&name).copied().ok_or(io::ErrorKind::NotFound)?;
-        self.repository.open_piece(self.folder, name, bytes)
+    fn open_piece(&self, name: PieceName) -> io::Result<Box<dyn Read + Send>> {
+        if name.is_empty() {
+            return Ok(Box::new(io::Cursor::new(self.empty_piece.clone())));
+        }
+        self.open(name)
     }
 }
 
