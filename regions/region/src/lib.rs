@@ -55,5 +55,5 @@ pub use tombolo_actors::{
     TableAnswer, TableError, TokenError, Tokens, Transition, TransitionListener, TunnelEndpoint,
     Unverified, Verification, VerifyError, ViewMark, Witness, WriteAnswer, current_space, host,
     in_space, inspect_directory, memory, metrics, open_backup, recover_fork, restore,
-    restore_to_database,
+    restore_to_database, store_options,
 };

@@ -18,6 +18,7 @@ mod space;
 mod spaces;
 mod strategy;
 mod tables;
+mod time;
 mod ttl;
 mod unshipped;
 mod version;

@@ -121,6 +121,30 @@ pub(crate) enum CliError {
         changes.join("; ")
     )]
     OldPlacement { from: PathBuf, region: String, taken_at: String, changes: Vec<String> },
+    #[error(
+        "no backup in {} covers {time}; with backup.archive_interval_s, each covers the time until the next. \
+         These times can be restored:{ranges}",
+        location.display()
+    )]
+    TimeNotCovered {
+        location: PathBuf,
+        time: String,
+        /// The ranges, each after a line break.
+        ranges: String,
+        /// True if all backups are later.
+        is_too_early: bool,
+    },
+    #[error(
+        "cluster {cluster} has other members ({}), which would send the later changes back; restore with --foreign \
+         and a --config that has a new cluster.id, or restore one table with --table",
+        members.join(", ")
+    )]
+    NeedsNewCluster { cluster: String, members: Vec<String> },
+    #[error(
+        "{region} has left the space {space} since that time, so nothing was restored; restore in one of the space's \
+         regions, or pass --old-placement to undo the change"
+    )]
+    LeftSpace { region: RegionId, space: SpaceName },
     /// A server of an import answered with an error.
     #[error("{url} refused {what}: {error}")]
     RedisRefused { url: String, what: String, error: String },
@@ -276,6 +300,7 @@ impl CliError {
             | Self::NoManifest { .. }
             | Self::NoRegionData { .. }
             | Self::NoBackups { .. }
+            | Self::TimeNotCovered { .. }
             | Self::SpaceDropped { .. }
             | Self::TableNotInBackup { .. } => 3,
             // The rest of a bounded counter is in regions that do not answer, so a later call may succeed.
@@ -286,6 +311,8 @@ impl CliError {
             | Self::WouldLeaveOut
             | Self::OlderBackup { .. }
             | Self::OldPlacement { .. }
+            | Self::NeedsNewCluster { .. }
+            | Self::LeftSpace { .. }
             | Self::RedisRefused { .. }
             | Self::TableExists { .. }
             | Self::BeforeJoin { .. }

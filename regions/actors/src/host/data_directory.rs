@@ -24,7 +24,8 @@ pub(crate) fn check_owner(identity: &Identity, settings: &Settings) -> Result<()
     Ok(())
 }
 
-pub(crate) fn store_options(settings: &Settings) -> Result<StoreOptions, StartError> {
+/// Returns the options with which a region of `settings` opens its store.
+pub fn store_options(settings: &Settings) -> Result<StoreOptions, StartError> {
     let mut journal = JournalOptions::new(clock::random().map_err(StartError::Random)?);
     journal.segment_bytes = settings.journal.segment_bytes;
     if settings.space.is_some() {

@@ -17,6 +17,8 @@ pub(crate) struct Backup {
 
 /// List the backups in a directory or in S3-compatible storage, oldest first.
 ///
+/// A backup with an archive restores any time from TAKEN AT to UNTIL.
+///
 /// Without --space, the backups of the other spaces follow. They are in spaces/NAME below the folder, or in the
 /// directory or the bucket that --config gives a space.
 #[derive(Debug, Args)]
@@ -38,7 +40,9 @@ pub(crate) struct BackupsArgs {
 /// A backup holds one space. With --all, the command restores `default` and each other space of the region. It
 /// checks all their backups first, and can be repeated after a failure.
 ///
-/// Exits with 3 if there is no such backup or table. Exits with 4 if the target is not empty, the backup is
+/// With --until, it replays the changes that `backup.archive_interval_s` has archived, up to that time.
+///
+/// Exits with 3 if there is no such backup or table, or if no backup covers the time. Exits with 4 if the target is not empty, the backup is
 /// another region's, its folder has a newer list of spaces with other regions, or the new table
 /// exists. It also exits with 4 after a restore that left data out, and names
 /// that data.
@@ -52,6 +56,11 @@ pub(crate) struct Restore {
     /// older one, and exits with 4.
     #[arg(long)]
     pub(crate) latest: bool,
+    /// Restore the data as it was at this time, such as 2027-03-01T14:02:59Z, from the newest backup whose archive
+    /// covers it. --from may be a folder of backups. Without --table, a cluster of several regions needs a new
+    /// `cluster.id`.
+    #[arg(long, value_name = "TIME", value_parser = super::time::parse_ms, conflicts_with = "latest")]
+    pub(crate) until: Option<u64>,
     /// Also restore each other space of the region, from the space's own folder. In another cluster, each space
     /// begins in this region alone.
     #[arg(long, requires = "config", conflicts_with_all = ["to", "table", "new_name"])]
@@ -83,8 +92,8 @@ pub(crate) struct Restore {
 }
 
 impl Restore {
-    /// Returns true if --from is a folder of backups, and not one backup.
+    /// Returns true if --from may be a folder of backups.
     pub(crate) fn searches(&self) -> bool {
-        self.latest
+        self.latest || self.until.is_some()
     }
 }

@@ -49,6 +49,9 @@ pub(crate) struct Put {
     pub(crate) loading: LoadArgs,
     #[command(flatten)]
     pub(crate) writing: WriteArgs,
+    /// Further fields for the summary of a load in JSON.
+    #[arg(skip)]
+    pub(crate) summary_fields: serde_json::Map<String, serde_json::Value>,
 }
 
 /// The options for loading a file.

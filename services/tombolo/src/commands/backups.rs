@@ -15,6 +15,7 @@ mod spaces;
 mod table;
 mod table_export;
 mod taking;
+mod until;
 
 use std::path::Path;
 
@@ -51,7 +52,7 @@ pub(super) fn restore(cx: &mut CommandContext<'_>, arguments: &Restore) -> Resul
     let wanted = Wanted { from: &from, settings, space, cluster: None, running };
     let backup = choice::choose(arguments, wanted)?;
     if let Some((target, table)) = target.zip(arguments.table.as_ref()) {
-        target.restore(cx, backup.directory(), table)?;
+        target.restore(cx, &backup, table)?;
     } else {
         if let Some((region, settings)) = region.zip(settings)
             && let Some(list) = ListAtBackup::read(arguments, &backup, settings)?

@@ -61,7 +61,7 @@ pub(super) fn run(
     let progress = LoadProgress::new(source.bar());
     check(arguments, &table, &mut source, &progress)?;
     let read = send(cx, arguments, &table, &mut source, &progress);
-    cx.printer.line(&progress.summary(cx.printer.format))?;
+    cx.printer.line(&progress.summary(cx.printer.format, &arguments.summary_fields))?;
     read?;
     progress.outcome()
 }

@@ -7,6 +7,7 @@ mod faulty_bucket;
 mod s3;
 mod schedule;
 mod table;
+pub(crate) mod until;
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -17,6 +17,7 @@ mod provider;
 mod recovery;
 mod redis;
 mod redis_key;
+mod restore;
 mod revocation;
 mod rooms;
 mod spaces;

@@ -35,6 +35,11 @@ pub trait PieceSource {
 
     /// Opens one. Fails with `NotFound` if it is missing.
     fn open_piece(&self, name: PieceName) -> io::Result<Box<dyn Read + Send>>;
+
+    /// Opens one of which only the header is read. That is no progress of a replay.
+    fn open_header(&self, name: PieceName) -> io::Result<Box<dyn Read + Send>> {
+        self.open_piece(name)
+    }
 }
 
 impl PieceSource for Arc<dyn Disk> {
@@ -71,12 +76,17 @@ impl BackupManifest {
 }
 
 impl ArchivedBackup<'_> {
+    /// Returns the other members that the archive has known, each with a time before which it has all their writes.
+    pub fn heard_ms(&self) -> Result<BTreeMap<RegionId, u64>, ReplayError> {
+        Ok(self.last_header()?.map(|header| header.end.heard).unwrap_or_default())
+    }
+
     /// Reads the header of the newest piece. A running region may have replaced that piece since it was listed.
     fn last_header(&self) -> Result<Option<PieceHeader>, ReplayError> {
         let Some(mut name) = self.pieces.last().copied() else { return Ok(None) };
         let mut listings = 1;
         loop {
-            match self.source.open_piece(name).and_then(|file| PieceReader::open(file, name)) {
+            match self.source.open_header(name).and_then(|file| PieceReader::open(file, name)) {
                 Err(error)
                     if error.kind() == io::ErrorKind::NotFound && listings < LISTINGS_MAX =>
                 {

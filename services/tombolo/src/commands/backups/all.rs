@@ -10,11 +10,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::path::Path;
 
 use serde_json::json;
 use tombolo_causality::RegionId;
 use tombolo_region::{RegionRestoreError, StoppedRegion};
-use tombolo_replication::Catalog;
 use tombolo_replication::space::{Space, SpaceId, SpaceName};
 use tombolo_settings::Settings;
 use tombolo_storage::backup::{self, RestoreError};
@@ -112,7 +112,7 @@ fn choose_spaces(
         }
     }
     if arguments.searches() {
-        note_unlisted(arguments, &default.catalog, region)?;
+        note_unlisted(arguments, default, region)?;
     }
     Ok(listed)
 }
@@ -129,10 +129,11 @@ fn find(
     let running = &RunningCluster::default();
     let space = settings.space_name();
     let places = if arguments.searches() {
-        spaces::folders(&arguments.from, space, Some(region))
+        spaces::folders(searched_folder(arguments, default), space, Some(region))
     } else {
         spaces::namesakes(&arguments.from, space, region)
     };
+    let mut uncovered = None;
     for from in &places {
         let wanted = Wanted {
             from,
@@ -159,6 +160,12 @@ fn find(
                 other.manifest.cluster
             ))),
             Err(failure) if is_absence(&failure) => {}
+            Err(failure @ CliError::TimeNotCovered { is_too_early, .. }) => {
+                print_note(&format!("warning: space {space}: {failure}"));
+                if !is_too_early {
+                    uncovered = Some(failure);
+                }
+            }
             Err(failure) => {
                 let advice = format!(
                     "Nothing was restored. To go on without this backup of the space {space}, \
@@ -168,7 +175,18 @@ fn find(
             }
         }
     }
-    Ok(None)
+    // Another time may cover all spaces. Old backups of a space that only other regions hold are no reason to stop.
+    let author = default.manifest.author.region;
+    let is_held = default.catalog.spaces().get(id).is_some_and(|space| space.is_run_by(author));
+    let Some(failure) = uncovered.filter(|_| is_held) else { return Ok(None) };
+    let advice = format!("Nothing was restored. Choose a time that the space {space} covers too.");
+    Err(CliError::Advised { failure: Box::new(failure), advice })
+}
+
+/// Returns the folder with the backups of `default`. With --until, --from may name one of them.
+fn searched_folder<'a>(arguments: &'a Restore, default: &ChosenBackup) -> &'a Path {
+    let from = &arguments.from;
+    from.parent().filter(|_| *from == default.location).unwrap_or(from)
 }
 
 /// Returns true if a place has no backup. One that cannot be read must not pass for a missing one.
@@ -200,11 +218,16 @@ fn check_owner(
 /// Warns of the spaces that are newer than the backup of `default`.
 fn note_unlisted(
     arguments: &Restore,
-    catalog: &Catalog,
+    default: &ChosenBackup,
     region: &Settings,
 ) -> Result<(), CliError> {
-    for name in spaces::stored_below(&arguments.from, Some(region))? {
-        if catalog.spaces().all.iter().all(|space| space.name != name) {
+    for name in spaces::stored_below(searched_folder(arguments, default), Some(region))? {
+        if default.catalog.spaces().all.iter().any(|space| space.name == name) {
+            continue;
+        }
+        if arguments.until.is_some() {
+            print_note(&format!("the space {name} did not exist at that time"));
+        } else {
             print_note(&format!(
                 "warning: the space {name} has a folder of backups, but the backup of default does not \
                  list it; see docs/operating/back-up-spaces.md"

@@ -4,6 +4,7 @@
 
 use std::path::{Path, PathBuf};
 
+use serde_json::{Map, Value};
 use tempfile::TempDir;
 use tombolo_replication::Catalog;
 use tombolo_replication::space::SpaceName;
@@ -11,7 +12,7 @@ use tombolo_settings::Settings;
 use tombolo_storage::backup::{self, BackupManifest};
 
 use super::latest::{self, RunningCluster};
-use super::{copy, placement, source};
+use super::{copy, placement, source, until};
 use crate::cli::Restore;
 use crate::failure::CliError;
 use crate::output::with_spinner;
@@ -40,10 +41,15 @@ pub(super) struct ChosenBackup {
     pub(super) catalog: Catalog,
     /// The failure to report after the restore, because the backup may lack wanted writes.
     pub(super) shortfall: Option<CliError>,
+    /// The fields that a restore to a time adds to the output in JSON.
+    pub(super) replay_fields: Map<String, Value>,
 }
 
 /// Chooses a backup in the way that `arguments` say. Fails with exit code 3 if there is none.
 pub(super) fn choose(arguments: &Restore, wanted: Wanted<'_>) -> Result<ChosenBackup, CliError> {
+    if let Some(until_ms) = arguments.until {
+        return until::choose(arguments, wanted, until_ms);
+    }
     let Wanted { from, settings, .. } = wanted;
     let fetch = |location: &Path| {
         let copy = source::download(location, settings)?;
@@ -59,11 +65,22 @@ pub(super) fn choose(arguments: &Restore, wanted: Wanted<'_>) -> Result<ChosenBa
 }
 
 impl ChosenBackup {
-    fn verify(location: &Path, copy: Option<TempDir>, to: &Path) -> Result<Self, CliError> {
+    pub(super) fn verify(
+        location: &Path,
+        copy: Option<TempDir>,
+        to: &Path,
+    ) -> Result<Self, CliError> {
         let directory = copy.as_ref().map_or(location, TempDir::path);
         let verified = with_spinner("checking the backup", || backup::verify(directory));
         let (manifest, catalog) = verified.map_err(|error| copy::failure(location, to, error))?;
-        Ok(Self { location: location.to_owned(), copy, manifest, catalog, shortfall: None })
+        Ok(Self {
+            location: location.to_owned(),
+            copy,
+            manifest,
+            catalog,
+            shortfall: None,
+            replay_fields: Map::new(),
+        })
     }
 
     /// Returns the directory with its files.

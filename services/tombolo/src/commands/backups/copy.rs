@@ -101,7 +101,7 @@ impl RestoredCopy<'_> {
         let manifest = &self.backup.manifest;
         let seqs = manifest.vector.iter().map(|(replica, seq)| (replica.to_string(), json!(seq)));
         let (field, _) = self.labels();
-        json!({
+        let mut object = json!({
             field: self.destination.display().to_string(),
             "cluster": self.identity.cluster,
             "region": self.identity.replica.region.as_str(),
@@ -110,7 +110,11 @@ impl RestoredCopy<'_> {
             "items": manifest.items,
             "digest": manifest.digest.to_string(),
             "vector": seqs.collect::<Map<_, _>>(),
-        })
+        });
+        for (name, value) in &self.backup.replay_fields {
+            object[name] = value.clone();
+        }
+        object
     }
 
     pub(super) fn print(&self, cx: &mut CommandContext<'_>) -> Result<(), CliError> {

@@ -101,7 +101,7 @@ pub(super) fn choose(
 }
 
 /// Returns the cause of a failed restore, if it lies in the backup. A restore finds those before its first write.
-fn unreadable_because(error: &CliError) -> Option<String> {
+pub(super) fn unreadable_because(error: &CliError) -> Option<String> {
     match error {
         CliError::NoManifest { .. } => Some(BackupFault::Unfinished.to_string()),
         CliError::Repository(error) => match error.downcast_ref()? {

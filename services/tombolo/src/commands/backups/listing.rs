@@ -2,30 +2,30 @@
 //!
 //! A space's folder that cannot be listed causes a warning, so that it hides no other backup.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use serde_json::{Value, json};
 use tombolo_replication::space::SpaceName;
 use tombolo_settings::Settings;
-use tombolo_storage::backup::BackupManifest;
 use tombolo_storage::with_causes;
 
-use super::{load_settings, source, spaces};
+use super::source::{self, ListedBackup};
+use super::{load_settings, spaces};
 use crate::cli::{BackupsArgs, OutputFormat};
 use crate::commands::CommandContext;
 use crate::failure::CliError;
 use crate::output::{Grid, plain, print_note};
 use crate::stored_spaces::section_settings;
 
-/// Backups with their locations, oldest first.
-type Backups = Vec<(PathBuf, BackupManifest)>;
+/// Backups, oldest first.
+type Backups = Vec<ListedBackup>;
 
 pub(crate) fn list(cx: &mut CommandContext<'_>, arguments: &BackupsArgs) -> Result<(), CliError> {
     let region = load_settings(arguments.config.as_deref())?;
     let space = cx.options.space();
     let settings = region.clone().map(|region| section_settings(region, space));
     let mut backups = source::list(&spaces::folder(&arguments.location, space), settings.as_ref())?;
-    backups.retain(|(_, manifest)| space.is_none() || spaces::is_space(&manifest.cluster));
+    backups.retain(|backup| space.is_none() || spaces::is_space(&backup.manifest.cluster));
     let others = cx
         .options
         .space
@@ -40,15 +40,15 @@ pub(crate) fn list(cx: &mut CommandContext<'_>, arguments: &BackupsArgs) -> Resu
         return Ok(cx.printer.line(&line.to_string())?);
     }
     let others = others.unwrap_or_default();
-    let columns = ["TAKEN AT", "CLUSTER", "REGION", "ITEMS", "BYTES", "PATH", "SPACE"];
+    let columns = ["TAKEN AT", "UNTIL", "CLUSTER", "REGION", "ITEMS", "BYTES", "PATH", "SPACE"];
     let mut grid = Grid::new(columns).optional("SPACE");
-    for (path, manifest) in &backups {
-        let is_named = !others.is_empty() && !spaces::is_space(&manifest.cluster);
-        grid.row(row(path, manifest, is_named.then(SpaceName::default)));
+    for backup in &backups {
+        let is_named = !others.is_empty() && !spaces::is_space(&backup.manifest.cluster);
+        grid.row(row(backup, is_named.then(SpaceName::default)));
     }
     for (name, backups) in &others {
-        for (path, manifest) in backups {
-            grid.row(row(path, manifest, Some(*name)));
+        for backup in backups {
+            grid.row(row(backup, Some(*name)));
         }
     }
     Ok(cx.printer.grid(&mut grid)?)
@@ -77,8 +77,9 @@ fn of_spaces(
                 Err(failure) => warn(&format!("backups of the space {name}"), &failure),
             }
         }
-        backups.retain(|backup| spaces::is_space(&backup.1.cluster) && !listed.contains(backup));
-        backups.sort_by_key(|(_, manifest)| manifest.taken_at_ms);
+        let is_listed = |backup: &ListedBackup| listed.iter().any(|it| it.path == backup.path);
+        backups.retain(|backup| spaces::is_space(&backup.manifest.cluster) && !is_listed(backup));
+        backups.sort_by_key(|backup| backup.manifest.taken_at_ms);
         if !backups.is_empty() {
             spaces.push((name, backups));
         }
@@ -87,9 +88,10 @@ fn of_spaces(
 }
 
 fn to_json(backups: &Backups) -> Value {
-    let object = |(path, manifest): &(PathBuf, BackupManifest)| {
+    let object = |ListedBackup { path, manifest, until_ms }: &ListedBackup| {
         json!({
             "taken_at": tombolo_api::rfc3339(manifest.taken_at_ms),
+            "until": until_ms.map(tombolo_api::rfc3339),
             "cluster": manifest.cluster,
             "region": manifest.author.region.as_str(),
             "items": manifest.items,
@@ -100,9 +102,11 @@ fn to_json(backups: &Backups) -> Value {
     backups.iter().map(object).collect()
 }
 
-fn row(path: &Path, manifest: &BackupManifest, space: Option<SpaceName>) -> [String; 7] {
+fn row(backup: &ListedBackup, space: Option<SpaceName>) -> [String; 8] {
+    let ListedBackup { path, manifest, until_ms } = backup;
     [
         tombolo_api::rfc3339(manifest.taken_at_ms),
+        until_ms.map_or_else(|| "-".to_owned(), tombolo_api::rfc3339),
         plain(&manifest.cluster),
         manifest.author.region.to_string(),
         manifest.items.to_string(),

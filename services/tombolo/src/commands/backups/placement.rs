@@ -68,7 +68,7 @@ pub(super) fn check(
 }
 
 /// Returns the folder that holds the backup, and the backup's name there. The top of a bucket has none.
-fn split(from: &Path) -> Result<Option<(PathBuf, String)>, CliError> {
+pub(super) fn split(from: &Path) -> Result<Option<(PathBuf, String)>, CliError> {
     if let Some(url) = from.to_str().filter(|text| text.contains("://")) {
         let parts = url.trim_end_matches('/').rsplit_once('/');
         let parts = parts.filter(|(parent, _)| parent.contains("://"));
@@ -92,7 +92,7 @@ fn stored(local: &Path, manifest: &BackupManifest) -> Result<Option<BackupPlacem
     })
 }
 
-fn note_unknown(folder: &str, fault: &BackupFault) {
+pub(super) fn note_unknown(folder: &str, fault: &BackupFault) {
     print_note(&plain(&format!("warning: the list of spaces in {folder} is unknown: {fault}")));
 }
 

@@ -11,6 +11,7 @@ use tombolo_server::backups::{
 use tombolo_settings::S3Url;
 use tombolo_settings::Settings;
 use tombolo_storage::backup::BackupManifest;
+use tombolo_storage::backup::archive::PieceName;
 
 use crate::commands::export::temporary;
 use crate::failure::CliError;
@@ -53,11 +54,19 @@ pub(super) fn note_skipped(folder: &str, fault: &BackupFault) {
     print_note(&plain(&format!("warning: skipping {folder}: {fault}")));
 }
 
+/// A readable backup in a listing.
+pub(super) struct ListedBackup {
+    pub(super) path: PathBuf,
+    pub(super) manifest: BackupManifest,
+    /// The latest time that it restores, if it has an archive.
+    pub(super) until_ms: Option<u64>,
+}
+
 /// Lists the readable backups directly below `location`, oldest first.
 pub(super) fn list(
     location: &Path,
     settings: Option<&Settings>,
-) -> Result<Vec<(PathBuf, BackupManifest)>, CliError> {
+) -> Result<Vec<ListedBackup>, CliError> {
     let repository = repository(location, settings)?;
     let read = |folder: &str| {
         let manifest = repository.manifest(folder, RetryTime::Brief)?;
@@ -71,7 +80,11 @@ pub(super) fn list(
     let mut backups = Vec::new();
     for folder in repository.folders(RetryTime::Brief).map_err(CliError::Repository)? {
         match read(&folder) {
-            Ok(manifest) => backups.push((location.join(folder), manifest)),
+            Ok(manifest) => {
+                let chain = archive(&*repository, &folder)?;
+                let until_ms = (!chain.is_empty()).then(|| manifest.until_ms(&chain));
+                backups.push(ListedBackup { path: location.join(folder), manifest, until_ms });
+            }
             Err(BackupFault::Unfinished) => {}
             Err(fault) => {
                 repository.rule_out_outage(&fault).map_err(CliError::Repository)?;
@@ -79,8 +92,21 @@ pub(super) fn list(
             }
         }
     }
-    backups.sort_by_key(|(_, manifest)| manifest.taken_at_ms);
+    backups.sort_by_key(|backup| backup.manifest.taken_at_ms);
     Ok(backups)
+}
+
+/// Returns the pieces that form a backup's archive. One that cannot be listed causes a warning.
+fn archive(repository: &dyn Repository, folder: &str) -> Result<Vec<PieceName>, CliError> {
+    match repository.pieces(folder, RetryTime::Brief) {
+        Ok(sizes) => Ok(PieceName::chain(sizes.into_keys())),
+        Err(BackupFault::Unfinished) => Ok(Vec::new()),
+        Err(fault) => {
+            repository.rule_out_outage(&fault).map_err(CliError::Repository)?;
+            print_note(&plain(&format!("warning: the archive of {folder} is unknown: {fault}")));
+            Ok(Vec::new())
+        }
+    }
 }
 
 /// Copies the backup at `location` to a temporary directory, unless it is on this machine.

@@ -7,11 +7,10 @@
 //! The cluster changes only after the whole table has been read. A load can be repeated, which is all that
 //! `--resume` does.
 
-use std::path::Path;
-
 use tombolo_bodies::tables::TableBody;
 use tombolo_replication::TableName;
 
+use super::choice::ChosenBackup;
 use super::source;
 use super::table_export::{self, ItemForm};
 use crate::cli::{Put, Restore};
@@ -40,23 +39,24 @@ impl<'a> TargetTable<'a> {
         Ok(Self { name, existing })
     }
 
-    /// Fills this table from `table` of the local `backup`.
+    /// Fills this table from `table` of `backup`.
     pub(super) fn restore(
         &self,
         cx: &mut CommandContext<'_>,
-        backup: &Path,
+        backup: &ChosenBackup,
         table: &str,
     ) -> Result<(), CliError> {
         let scratch = source::scratch()?;
         let file = scratch.path().join("items.ndjson");
         let form =
             if target::takes_imports(cx, self.name)? { ItemForm::Whole } else { ItemForm::Values };
-        let (header, omissions) = table_export::write(backup, table, &file, form)?;
+        let (header, omissions) = table_export::write(backup.directory(), table, &file, form)?;
         match &self.existing {
             Some(existing) => target::check(existing, &header)?,
             None => target::define(cx, self.name, &header)?,
         }
-        let put = Put { table: self.name.to_owned(), ..Put::default() };
+        let summary_fields = backup.replay_fields.clone();
+        let put = Put { table: self.name.to_owned(), summary_fields, ..Put::default() };
         let complete = export::report_omissions("not restored", &omissions);
         let Err(failure) = load::run(cx, &put, &file) else { return complete };
         let advice = if matches!(failure, CliError::LeftOut) {

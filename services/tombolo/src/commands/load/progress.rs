@@ -5,7 +5,7 @@ use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
 use indicatif::ProgressBar;
-use serde_json::json;
+use serde_json::{Map, Value, json};
 use tombolo_files::{FileItem, TextPosition};
 
 use super::writer::ItemOutcome;
@@ -141,7 +141,7 @@ impl LoadProgress {
         self.skipped.load(Ordering::Relaxed) + self.expired.load(Ordering::Relaxed)
     }
 
-    pub(super) fn summary(&self, format: OutputFormat) -> String {
+    pub(super) fn summary(&self, format: OutputFormat, fields: &Map<String, Value>) -> String {
         let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         let (created, replaced) = (count(&self.created), count(&self.replaced));
         let (skipped, failed) = (count(&self.skipped), count(&self.failed));
@@ -156,6 +156,9 @@ impl LoadProgress {
             }
             if expired > 0 {
                 summary["expired"] = expired.into();
+            }
+            for (name, value) in fields {
+                summary[name] = value.clone();
             }
             return summary.to_string();
         }
@@ -268,13 +271,13 @@ mod tests {
         progress.wrote(&item("a"), ItemOutcome::Created);
         progress.wrote(&item("b"), ItemOutcome::Replaced);
         let summary = "2 written (1 created, 1 replaced), 0 not written";
-        assert_eq!(progress.summary(OutputFormat::Table), summary);
+        assert_eq!(progress.summary(OutputFormat::Table, &Map::new()), summary);
         progress.wrote(&item("d"), ItemOutcome::Skipped);
         progress.wrote(&item("c"), ItemOutcome::Skipped);
         let summary = format!("{summary}; 2 skipped because they already exist: c, d");
-        assert_eq!(progress.summary(OutputFormat::Table), summary);
-        let json: serde_json::Value =
-            serde_json::from_str(&progress.summary(OutputFormat::Json)).unwrap();
+        assert_eq!(progress.summary(OutputFormat::Table, &Map::new()), summary);
+        let json: Value =
+            serde_json::from_str(&progress.summary(OutputFormat::Json, &Map::new())).unwrap();
         assert_eq!((&json["written"], &json["left_as_they_were"]), (&2.into(), &2.into()));
         assert!(progress.outcome().is_ok());
     }

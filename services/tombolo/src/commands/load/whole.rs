@@ -91,7 +91,7 @@ pub(super) fn run(
         report_dry_run(cx, progress.written())?;
         return progress.foreseen_outcome();
     }
-    cx.printer.line(&progress.summary(cx.printer.format))?;
+    cx.printer.line(&progress.summary(cx.printer.format, &arguments.summary_fields))?;
     read.and(progress.outcome())
 }
 

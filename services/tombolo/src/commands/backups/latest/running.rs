@@ -15,19 +15,19 @@ use crate::failure::CliError;
 #[derive(Debug, Default)]
 pub(in crate::commands::backups) struct RunningCluster {
     /// Its `cluster.id`.
-    pub(super) id: Option<String>,
+    pub(in crate::commands::backups) id: Option<String>,
     /// The names of its spaces, by their ids.
     pub(super) names: BTreeMap<String, String>,
 }
 
 impl RunningCluster {
-    /// Asks only for `--latest --table` in a space.
+    /// Asks only for the search for a table in a space.
     pub(in crate::commands::backups) fn ask(
         cx: &CommandContext<'_>,
         arguments: &Restore,
     ) -> Result<Self, CliError> {
         let mut cluster = Self::default();
-        if !arguments.latest || arguments.table.is_none() || cx.options.space().is_none() {
+        if !arguments.searches() || arguments.table.is_none() || cx.options.space().is_none() {
             return Ok(cluster);
         }
         let admin = cx.options.admin();

@@ -1,0 +1,213 @@
+//! Tests `restore --until`, which restores the data as it was at a time.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tombolo_harness::postgres::Server;
+use tombolo_settings::Settings;
+
+use super::back_up;
+use super::faults::attach_bucket;
+use super::faulty_bucket::S3Fault;
+use super::schedule::{HOUR_S, alone, configured};
+use crate::spaces::{await_ready, create, listed};
+use crate::support::{
+    CliRun, Distance, LocalCluster, LocalRegion, RegionClient, column, eventually, item,
+};
+
+pub(crate) fn archive_in(root: &Path, settings: &mut Settings) {
+    settings.backup.directory = root.to_str().unwrap().parse().unwrap();
+    settings.backup.interval = Duration::from_secs(HOUR_S);
+    settings.backup.archive_interval = Duration::from_secs(1);
+}
+
+/// Writes an item of `notes`, and returns its `written_at`.
+fn write(region: &RegionClient, key: &str, value: i64) -> String {
+    region.put("notes", key, value);
+    region.get(&item("notes", key))["written_at"].as_str().unwrap().to_owned()
+}
+
+/// Returns the backups of `default`, and those of each other space.
+fn backups(region: &LocalRegion, from: &str) -> Vec<Vec<Value>> {
+    let list = configured(region, &["backups", from]).json();
+    let spaces = std::iter::once(&list).chain(list["spaces"].as_array().unwrap());
+    spaces.map(|space| space["backups"].as_array().unwrap().clone()).collect()
+}
+
+/// Waits until the archives of `count` spaces have passed `time`. Any later write then has a later time.
+fn await_archives(region: &LocalRegion, from: &str, count: usize, time: &str) {
+    let has_passed = |backup: &Value| backup["until"].as_str().is_some_and(|until| until > time);
+    eventually("the archives pass the time", || {
+        backups(region, from).iter().filter(|space| space.iter().any(has_passed)).count() == count
+    });
+}
+
+/// Sets `k` to 2 and deletes it. Returns a time between both.
+pub(crate) fn delete_by_mistake(region: &LocalRegion, from: &str) -> String {
+    await_archives(region, from, 1, "");
+    let time = write(region, "k", 2);
+    await_archives(region, from, 1, &time);
+    assert!(region.call("DELETE", &item("notes", "k"), None).status < 300);
+    await_archives(region, from, 1, &write(region, "later", 3));
+    time
+}
+
+pub(crate) fn restore(region: &LocalRegion, from: &str, time: &str, options: &[&str]) -> CliRun {
+    configured(region, &[&["restore", "--from", from, "--until", time], options].concat())
+}
+
+fn restore_table(region: &LocalRegion, from: &str, time: &str, name: &str) -> CliRun {
+    restore(region, from, time, &["--table", "notes", "--as", name])
+}
+
+#[test]
+fn a_wrong_delete_is_undone_and_no_other_time_is_ever_restored() {
+    let root = tempfile::tempdir().unwrap();
+    let from = root.path().to_str().unwrap();
+    let mut cluster = alone(root.path());
+    let a = cluster.at_mut("a");
+    back_up(a, &root.path().join("manual"));
+    a.change_settings(&|settings| archive_in(root.path(), settings));
+    a.restart();
+    let time = delete_by_mistake(a, from);
+    let list = backups(a, from).remove(0);
+    assert_eq!(list[0]["until"], json!(null));
+    let archived = list[1]["path"].as_str().unwrap();
+
+    for (from, name) in [(from, "of_folder"), (archived, "of_backup")] {
+        let restored = restore_table(a, from, &time, name).expect_notes().json();
+        assert_eq!(restored["written"], 1);
+        assert_eq!(restored["until"], time);
+        assert_eq!(restored["without_cause"], 0);
+        assert_eq!(restored["unheard"], json!([]));
+        assert_eq!(a.value(name, "k"), 2);
+    }
+
+    let without_zone = restore_table(a, from, time.trim_end_matches('Z'), "refused").expect(2);
+    assert!(without_zone.errors.contains("no zone"), "{without_zone:?}");
+    for uncovered in ["2001-01-01T00:00:00Z", "2999-01-01T00:00:00+01:00"] {
+        let refused = restore_table(a, from, uncovered, "refused").expect(3);
+        assert!(refused.errors.contains(list[1]["taken_at"].as_str().unwrap()), "{refused:?}");
+    }
+    restore_table(a, &format!("{from}/manual"), &time, "refused").expect(3);
+    assert!(restore(a, from, &time, &[]).expect(4).errors.contains("is not empty"));
+
+    let files = fs::read_dir(archived).unwrap().map(|file| file.unwrap().path());
+    let first = files.filter(|file| file.to_str().unwrap().contains("changes.00000000.")).min();
+    fs::write(first.unwrap(), "damaged").unwrap();
+    let corrupt = restore_table(a, from, &time, "refused").expect(1);
+    assert!(corrupt.errors.contains("If you move changes.00000000."), "{corrupt:?}");
+    assert_eq!(a.call("GET", "/v1/tables/refused", None).status, 404);
+}
+
+#[test]
+fn a_restore_to_a_time_repeats_failed_downloads_from_a_bucket() {
+    let root = tempfile::tempdir().unwrap();
+    let mut cluster = alone(root.path());
+    let a = cluster.at_mut("a");
+    let bucket = attach_bucket(a, root.path());
+    a.change_settings(&|settings| archive_in(root.path(), settings));
+    a.restart();
+    let time = delete_by_mistake(a, "s3://bucket");
+    bucket.fail("GET /changes.00000000.", S3Fault::Cut, 1);
+    let restored = restore_table(a, "s3://bucket", &time, "before").expect_notes();
+    assert!(restored.errors.contains("retrying"), "{restored:?}");
+    assert_eq!(restored.json()["written"], 1);
+    assert_eq!(a.value("before", "k"), 2);
+}
+
+/// Three regions with the table `notes`, of which only a has an archive.
+fn cluster_with_archive(root: &Path) -> LocalCluster {
+    let cluster = LocalCluster::start_with(Distance::None, &|settings| {
+        if settings.region.name.as_str() == "a" {
+            archive_in(root, settings);
+        }
+    });
+    cluster.at("a").define("notes", "register");
+    cluster.converge();
+    cluster
+}
+
+#[test]
+fn the_writes_of_a_cut_off_region_count_once_they_arrive() {
+    let root = tempfile::tempdir().unwrap();
+    let from = root.path().to_str().unwrap();
+    let cluster = cluster_with_archive(root.path());
+    let [a, _, c] = cluster.all();
+    await_archives(a, from, 1, "");
+    cluster.cut_off("c");
+    a.wait_leader(&["c"]);
+    let time = write(c, "late", 1);
+    await_archives(a, from, 1, &time);
+    write(c, "late", 2);
+    let early = restore_table(a, from, &time, "early").expect_notes();
+    assert!(early.errors.contains("has not heard from c"), "{early:?}");
+    assert_eq!(early.json()["written"], 0);
+    assert!(column(&early.json()["unheard"], "region").as_array().unwrap().contains(&json!("c")));
+
+    cluster.control_links_of("c", "resume");
+    eventually("the writes arrive", || a.value("notes", "late") == 2);
+    await_archives(a, from, 1, &write(a, "later", 3));
+    assert_eq!(restore_table(a, from, &time, "whole").expect_notes().json()["written"], 1);
+    assert_eq!(a.value("whole", "late"), 1);
+}
+
+#[test]
+fn a_cluster_returns_under_a_new_id_with_the_spaces_of_that_time() {
+    let root = tempfile::tempdir().unwrap();
+    let from = root.path().to_str().unwrap();
+    let mut cluster = cluster_with_archive(root.path());
+    let a = cluster.at("a");
+    let [eu] = create("eu", [a]);
+    eu.define("notes", "register");
+    await_archives(a, from, 2, "");
+    let time = write(a, "k", 1).max(write(&eu, "k", 1));
+    await_archives(a, from, 2, &time);
+    create("later", [a]);
+    await_archives(a, from, 3, &write(a, "k", 2).max(write(&eu, "k", 2)));
+    let of_space = ["--space", "eu", "--table", "notes", "--as", "before"];
+    restore(a, from, &time, &of_space).expect_notes();
+    assert_eq!(eu.value("before", "k"), 1);
+    for region in cluster.processes() {
+        region.kill_and_wipe();
+    }
+
+    let a = cluster.at_mut("a");
+    let refused = restore(a, from, &time, &["--all", "--foreign"]).expect(4);
+    assert!(refused.errors.contains("new cluster.id"), "{refused:?}");
+    a.change_settings(&|settings| {
+        settings.cluster.id = "before".parse().unwrap();
+        settings.cluster.regions.retain(|member| member.name == settings.region.name);
+    });
+    restore(a, from, &time, &["--all"]).expect(4);
+    let restored = restore(a, from, &time, &["--all", "--foreign"]).expect_notes().json();
+    assert_eq!(column(&restored["spaces"], "until"), json!([time]));
+    a.start_and_catch_up();
+    assert_eq!(a.value("notes", "k"), 1);
+    assert_eq!(await_ready(a, "eu").value("notes", "k"), 1);
+    assert_eq!(listed(a, "later"), json!(null));
+}
+
+#[test]
+fn a_lone_region_in_a_database_returns_under_its_own_id() {
+    let root = tempfile::tempdir().unwrap();
+    let from = root.path().to_str().unwrap();
+    let [old, new] = [(); 2].map(|()| Server::new().unwrap());
+    let mut cluster = LocalCluster::unstarted_alone(&|settings| {
+        archive_in(root.path(), settings);
+        settings.storage.url = Some(old.url().parse().unwrap());
+        settings.storage.single_copy = true;
+    });
+    let a = cluster.at_mut("a");
+    a.start_and_catch_up();
+    a.define("notes", "register");
+    let time = delete_by_mistake(a, from);
+    a.kill_and_wipe();
+    a.change_settings(&|settings| settings.storage.url = Some(new.url().parse().unwrap()));
+    assert_eq!(restore(a, from, &time, &[]).expect_notes().json()["taken_at"], time);
+    a.start_and_catch_up();
+    assert_eq!(a.value("notes", "k"), 2);
+    assert_eq!(a.call("GET", &item("notes", "later"), None).status, 404);
+}
