@@ -160,12 +160,10 @@ fn find(
                 other.manifest.cluster
             ))),
             Err(failure) if is_absence(&failure) => {}
-            Err(failure @ CliError::TimeNotCovered { is_too_early, .. }) => {
+            Err(failure @ CliError::TimeNotCovered { is_too_early: true, .. }) => {
                 print_note(&format!("warning: space {space}: {failure}"));
-                if !is_too_early {
-                    uncovered = Some(failure);
-                }
             }
+            Err(failure @ CliError::TimeNotCovered { .. }) => uncovered = Some(failure),
             Err(failure) => {
                 let advice = format!(
                     "Nothing was restored. To go on without this backup of the space {space}, \

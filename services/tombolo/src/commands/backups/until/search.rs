@@ -155,9 +155,10 @@ impl<'a> Search<'a> {
         }
         let Some(name) = self.wanted.space else { return Ok(!spaces::is_space(cluster)) };
         let Some((_, id)) = cluster.split_once('+') else { return Ok(false) };
-        // The restore of a table knows only the name, which an earlier space may have had too.
+        // A table or a foreign backup may come from an earlier space of that name.
+        let needs_id = self.arguments.table.is_none() && !self.arguments.foreign;
         let stored = self.wanted.settings.and_then(|settings| settings.space);
-        if let Some(stored) = stored.filter(|_| self.arguments.table.is_none()) {
+        if let Some(stored) = stored.filter(|_| needs_id) {
             return Ok(id == stored.id.to_string());
         }
         let placement = self.repository.placement(folder, RetryTime::Long)?;
