@@ -45,7 +45,10 @@ pub fn journal(bytes: &[u8]) {
     file(bytes);
     file(&with_valid_checksums(bytes));
     piece(bytes);
-    piece(&zstd::bulk::compress(bytes, 1).expect("any bytes can be compressed"));
+    match zstd::bulk::compress(bytes, 1) {
+        Ok(compressed) => piece(&compressed),
+        Err(error) => check_error(&error),
+    }
 }
 
 /// The name is that of the seed `archive-piece`.
