@@ -12,7 +12,7 @@ use std::sync::Arc;
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_region::host::enter;
 use tombolo_storage::backup::archive::{
-    Archive, ArchiveError, ArchiveGap, ArchivePoint, PieceName, PieceSource as _,
+    Archive, ArchiveError, ArchiveGap, ArchivePoint, PieceName,
 };
 use tombolo_storage::backup::{BackupManifest, back_up};
 use tombolo_storage::disk::Disk;
@@ -74,7 +74,7 @@ struct Folder {
 
 impl Folder {
     fn pieces(&self) -> Result<Vec<PieceName>, Violation> {
-        self.disk.list_pieces().map(PieceName::chain).map_err(|error| failed(&error))
+        PieceName::list(&*self.disk).map(PieceName::chain).map_err(|error| failed(&error))
     }
 
     /// Returns the changes up to the end of the archive. They must include all that were reported durable.

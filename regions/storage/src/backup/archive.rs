@@ -135,7 +135,7 @@ impl Archive {
         // The last process may have ended before a name was durable.
         disk.sync_dir("")?;
         small_file::remove(&*disk, NEXT_FILE)?;
-        let names = disk.list_pieces()?;
+        let names = PieceName::list(&*disk)?;
         let chain = PieceName::chain(names.iter().copied());
         let Some(&last) = chain.last() else { return Ok(None) };
         if names.iter().any(|name| name.number > last.number) {

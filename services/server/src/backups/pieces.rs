@@ -84,10 +84,6 @@ impl<'a> FolderPieces<'a> {
 }
 
 impl PieceSource for FolderPieces<'_> {
-    fn list_pieces(&self) -> io::Result<Vec<PieceName>> {
-        Ok(self.chain.clone())
-    }
-
     fn open_piece(&self, name: PieceName) -> io::Result<Box<dyn Read + Send>> {
         if name.is_empty() {
             return Ok(Box::new(io::Cursor::new(self.empty_piece.clone())));
@@ -105,5 +101,23 @@ impl From<BackupFault> for io::Error {
             BackupFault::Unavailable { .. } => io::ErrorKind::NotConnected,
         };
         Self::new(kind, fault)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backups::LocalRepository;
+
+    #[test]
+    fn a_restore_bears_that_the_last_piece_is_replaced() {
+        let directory = tempfile::tempdir().unwrap();
+        let name = PieceName { number: 0, closed_ms: 110, earliest_ms: None };
+        let path = directory.path().join(name.to_string());
+        fs::write(&path, "listed").unwrap();
+        let repository = LocalRepository(directory.path());
+        let pieces = FolderPieces::list(&repository, "").unwrap();
+        fs::remove_file(path).unwrap();
+        assert_eq!(io::read_to_string(pieces.open_piece(name).unwrap()).unwrap(), "listed");
     }
 }

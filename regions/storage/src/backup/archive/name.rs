@@ -3,8 +3,10 @@
 //! Both times are in ms since 1970. A piece without frames has `empty` in place of the second.
 
 use core::fmt;
+use std::io;
 
 use super::FILE_PREFIX;
+use crate::disk::Disk;
 
 const EMPTY: &str = "empty";
 
@@ -28,6 +30,11 @@ impl PieceName {
         let earliest_ms = parts.next()?.parse().ok();
         let name = Self { number, closed_ms, earliest_ms };
         (name.to_string() == file).then_some(name)
+    }
+
+    /// Returns all pieces on `disk`.
+    pub fn list(disk: &dyn Disk) -> io::Result<Vec<Self>> {
+        Ok(disk.list("")?.iter().filter_map(|file| Self::parse(file)).collect())
     }
 
     /// Returns true if the piece only shows that nothing had happened when it was closed.

@@ -25,14 +25,10 @@ use crate::log::malformed;
 use crate::store::DetachedState;
 use crate::{StorageError, StoreOptions, View};
 
-/// The most listings of a folder whose last piece is replaced each time before it can be opened.
-const LISTINGS_MAX: usize = 10;
-
 /// The pieces in the folder of one backup. All calls block.
+///
+/// A running region replaces an empty last piece, so a source for its folder must have read that one already.
 pub trait PieceSource {
-    /// Lists them, in any order.
-    fn list_pieces(&self) -> io::Result<Vec<PieceName>>;
-
     /// Opens one. Fails with `NotFound` if it is missing.
     fn open_piece(&self, name: PieceName) -> io::Result<Box<dyn Read + Send>>;
 
@@ -43,10 +39,6 @@ pub trait PieceSource {
 }
 
 impl PieceSource for Arc<dyn Disk> {
-    fn list_pieces(&self) -> io::Result<Vec<PieceName>> {
-        Ok(self.list("")?.iter().filter_map(|file| PieceName::parse(file)).collect())
-    }
-
     fn open_piece(&self, name: PieceName) -> io::Result<Box<dyn Read + Send>> {
         Ok(Box::new(FileCursor::new(self.open(&name.to_string())?)))
     }
@@ -81,26 +73,10 @@ impl ArchivedBackup<'_> {
         Ok(self.last_header()?.map(|header| header.end.heard).unwrap_or_default())
     }
 
-    /// Reads the header of the newest piece. A running region may have replaced that piece since it was listed.
     fn last_header(&self) -> Result<Option<PieceHeader>, ReplayError> {
-        let Some(mut name) = self.pieces.last().copied() else { return Ok(None) };
-        let mut listings = 1;
-        loop {
-            match self.source.open_header(name).and_then(|file| PieceReader::open(file, name)) {
-                Err(error)
-                    if error.kind() == io::ErrorKind::NotFound && listings < LISTINGS_MAX =>
-                {
-                    let names =
-                        self.source.list_pieces().map_err(|error| unreadable(name, error))?;
-                    let successor =
-                        PieceName::chain(names).into_iter().find(|it| it.number == name.number);
-                    name = successor.ok_or_else(|| unreadable(name, error))?;
-                    listings += 1;
-                }
-                Err(error) => return Err(unreadable(name, error)),
-                Ok(reader) => return Ok(Some(reader.header().clone())),
-            }
-        }
+        let Some(&name) = self.pieces.last() else { return Ok(None) };
+        let reader = self.source.open_header(name).and_then(|file| PieceReader::open(file, name));
+        Ok(Some(reader.map_err(|error| unreadable(name, error))?.header().clone()))
     }
 }
 

@@ -30,7 +30,7 @@ impl Folder {
     }
 
     fn pieces(&self) -> Vec<PieceName> {
-        PieceName::chain(self.disk.list_pieces().unwrap())
+        PieceName::chain(PieceName::list(&*self.disk).unwrap())
     }
 
     fn archived(&self) -> ArchivedBackup<'_> {
@@ -128,6 +128,7 @@ fn values<const N: usize>(backup: &Folder, items: [ItemKey; N]) -> [Option<i64>;
         region: None,
         allows_foreign: false,
         incarnation: Incarnation(2),
+        spaces: Vec::new(),
         store: options(),
     };
     restore_disk(&*backup.disk, &restored.disk, &options).unwrap();
@@ -159,8 +160,9 @@ fn an_archive_restores_the_state_of_each_millisecond() {
 fn an_idle_archive_keeps_one_empty_piece() {
     let mut region = Region::new();
     let folder = region.back_up(100);
-    let files =
-        || folder.disk.list_pieces().unwrap().iter().map(ToString::to_string).collect::<Vec<_>>();
+    let files = || {
+        PieceName::list(&*folder.disk).unwrap().iter().map(ToString::to_string).collect::<Vec<_>>()
+    };
     region.archive(&folder, 110);
     assert_eq!(files(), ["changes.00000000.110.empty"]);
     region.put(115, "a", 1);
@@ -169,17 +171,6 @@ fn an_idle_archive_keeps_one_empty_piece() {
     }
     assert_eq!(files(), ["changes.00000000.120.115", "changes.00000001.140.empty"]);
     assert_eq!(folder.archived().manifest.until_ms(&folder.pieces()), 140);
-}
-
-#[test]
-fn a_restore_bears_that_the_last_piece_is_replaced() {
-    let mut region = Region::new();
-    let folder = region.back_up(100);
-    region.archive(&folder, 110);
-    let listed = TimeRestore { base: folder.archived(), later: Vec::new(), until_ms: 105 };
-    region.heard_ms = 119;
-    region.archive(&folder, 120);
-    assert_eq!(run(&listed, &folder).unwrap().0.unheard, BTreeMap::new());
 }
 
 #[test]

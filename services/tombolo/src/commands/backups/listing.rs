@@ -41,7 +41,7 @@ pub(crate) fn list(cx: &mut CommandContext<'_>, arguments: &BackupsArgs) -> Resu
     }
     let others = others.unwrap_or_default();
     let columns = ["TAKEN AT", "UNTIL", "CLUSTER", "REGION", "ITEMS", "BYTES", "PATH", "SPACE"];
-    let mut grid = Grid::new(columns).optional("SPACE");
+    let mut grid = Grid::new(columns).optional("UNTIL").optional("SPACE");
     for backup in &backups {
         let is_named = !others.is_empty() && !spaces::is_space(&backup.manifest.cluster);
         grid.row(row(backup, is_named.then(SpaceName::default)));
@@ -106,7 +106,7 @@ fn row(backup: &ListedBackup, space: Option<SpaceName>) -> [String; 8] {
     let ListedBackup { path, manifest, until_ms } = backup;
     [
         tombolo_api::rfc3339(manifest.taken_at_ms),
-        until_ms.map_or_else(|| "-".to_owned(), tombolo_api::rfc3339),
+        until_ms.map(tombolo_api::rfc3339).unwrap_or_default(),
         plain(&manifest.cluster),
         manifest.author.region.to_string(),
         manifest.items.to_string(),

@@ -105,10 +105,6 @@ struct ShownPieces<'a> {
 }
 
 impl PieceSource for ShownPieces<'_> {
-    fn list_pieces(&self) -> io::Result<Vec<PieceName>> {
-        self.pieces.list_pieces()
-    }
-
     fn open_piece(&self, name: PieceName) -> io::Result<Box<dyn Read + Send>> {
         self.bar.set_message("replaying");
         Ok(Box::new(ShownPiece { file: self.pieces.open_piece(name)?, bar: self.bar.clone() }))
