@@ -193,6 +193,7 @@ impl World {
         let options = RestoreOptions {
             region: None,
             allows_foreign: false,
+            spaces: Vec::new(),
             incarnation: Incarnation(self.env.random.next_u64()),
             store: store_options(&mut self.env),
         };
