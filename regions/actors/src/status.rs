@@ -1,6 +1,7 @@
 //! A region publishes these facts about itself. Any part may read them.
 
 pub(crate) mod archive_hold;
+pub(crate) mod archive_status;
 pub(crate) mod feed_status;
 pub(crate) mod health;
 pub(crate) mod home_clock;

@@ -39,3 +39,22 @@ pub struct BackupPlacementBody {
     #[cfg_attr(feature = "openapi", schema(required, format = DateTime))]
     pub failed_at: Option<String>,
 }
+
+/// The state of a region's archive of changes. With a bucket, only uploaded changes count.
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = BackupArchive))]
+pub struct BackupArchiveBody {
+    /// The start of the latest range without a gap that a restore can reach. It is null until a backup is finished.
+    #[cfg_attr(feature = "openapi", schema(required, format = DateTime))]
+    pub from: Option<String>,
+    /// The end of that range.
+    #[cfg_attr(feature = "openapi", schema(required, format = DateTime))]
+    pub until: Option<String>,
+    /// The size of the archived changes of all scheduled backups.
+    pub bytes: u64,
+    /// True if writing or uploading the changes fails, or is overdue.
+    pub is_stalled: bool,
+    /// The time at which the latest gap was found.
+    #[cfg_attr(feature = "openapi", schema(required, format = DateTime))]
+    pub gap_at: Option<String>,
+}

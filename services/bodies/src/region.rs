@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::anomalies::AnomaliesBody;
-use crate::backups::BackupPlacementBody;
+use crate::backups::{BackupArchiveBody, BackupPlacementBody};
 use crate::resolvers::ResolverFailureBody;
 
 /// A region and its progress.
@@ -102,6 +102,10 @@ pub struct RegionBody {
     pub last_backup_at: Option<String>,
     #[cfg_attr(feature = "openapi", schema(value_type = BackupPlacementBody))]
     pub backup_placement: Option<BackupPlacementBody>,
+    /// It is absent without `backup.archive_interval_s`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(nullable = false))]
+    pub backup_archive: Option<BackupArchiveBody>,
     #[cfg_attr(feature = "openapi", schema(value_type = ResourcesBody))]
     pub resources: Option<ResourcesBody>,
     #[serde(default)]

@@ -41,7 +41,8 @@ checks! {
     Backups("backups")
         running: "a scheduled backup that is older than two intervals; without a schedule, no \
             backup in the cluster for 26 hours; a space without a schedule or a bucket, \
-            although `default` has one; a newest backup with an old list of spaces. Before the \
+            although `default` has one; a newest backup with an old list of spaces; an archive \
+            that is stalled, or had a gap within the last hour. Before the \
             first backup, the time counts from the region's start"
         stopped: ""
     Capacity("capacity")

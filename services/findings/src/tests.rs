@@ -177,6 +177,19 @@ fn a_scheduled_backup_is_overdue_after_two_intervals() {
 }
 
 #[test]
+fn a_stalled_archive_is_reported_and_a_gap_for_an_hour() {
+    let with = |is_stalled: bool, gap_at: &str| {
+        let archive = json!({"bytes": 0, "is_stalled": is_stalled, "gap_at": gap_at});
+        after(&[("/1/region", &json!({"backup_archive": archive}))])
+    };
+    let old = "2030-01-09T10:30:00.000Z";
+    let recent = "2030-01-09T11:30:00.000Z";
+    assert_eq!(with(false, old), "");
+    assert_eq!(with(false, recent), format!("the archive of b has a gap, found at {recent}"));
+    assert!(with(true, old).starts_with("the archive of b is stalled"));
+}
+
+#[test]
 fn a_failing_direction_a_cut_link_and_a_dead_region_are_told_apart() {
     let refused =
         |ms| json!({"state": "down", "breaker": "open", "reason": "refused", "last_heard_ms": ms});

@@ -4,8 +4,12 @@
 //!  schedule ─▶ region writes ─▶ directory (pruned) ─▶ upload ─▶ bucket (pruned) ─▶ download ─▶ restore
 //! ```
 //!
+//! With `backup.archive_interval_s`, the archiver adds the later changes to the newest backups, in both places.
+//!
 //! In both places a backup is a folder whose manifest is written last and removed first.
 
+mod archiver;
+mod background;
 mod bucket;
 mod client;
 mod connector;

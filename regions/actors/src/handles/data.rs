@@ -220,7 +220,7 @@ impl<'a> Data<'a> {
     }
 
     /// Returns this region's time, or its peers' if they dispute it, in ms since 1970.
-    pub(crate) fn clock_ms(self) -> u64 {
+    pub fn clock_ms(self) -> u64 {
         self.0.links.undisputed_ms(self.0.settings().leader.clock_skew_max)
     }
 

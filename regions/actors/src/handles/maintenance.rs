@@ -10,12 +10,16 @@ use tombolo_replication::space::Residency;
 use tombolo_settings::CacheSizes;
 use tombolo_storage::View;
 use tombolo_storage::backup::LastBackups;
-use tombolo_storage::backup::archive::ArchivePoint;
+use tombolo_storage::backup::archive::{Archive, ArchivePoint};
+use tombolo_storage::disk::Disk;
 use tombolo_storage::journal::{JournalPosition, JournalReader};
 
 use crate::boot::actors::Actors;
 use crate::leader::{ResizeOverlay, SealForPins, SealForReplay};
-use crate::recovery::backups::{CompletedBackup, RecordedBy, RegionBackupError};
+use crate::recovery::backups::{
+    ArchiveRequest, BackupContent, CompletedBackup, RecordedBy, RegionBackupError,
+};
+use crate::status::archive_status::ArchiveStatus;
 
 /// Replaying takes about a tenth of the CPU time of writing.
 const SEAL_INTERVAL: Duration = Duration::from_secs(10);
@@ -48,11 +52,28 @@ impl<'a> Maintenance<'a> {
         path: PathBuf,
         recorded_by: RecordedBy,
     ) -> Result<CompletedBackup, RegionBackupError> {
-        let Ok(view) = self.0.data().complete_view() else {
-            return Err(RegionBackupError::CatchingUp);
-        };
+        let (content, _) = self.backup_content()?;
+        self.0.backups.write(path, content, None, recorded_by).await
+    }
+
+    /// Works like [`Self::back_up`], but first begins the backup's archive. The backup's thread passes the locked
+    /// folder and the archive to `on_begun`. The caller records the outcome.
+    pub async fn back_up_with_archive(
+        self,
+        path: PathBuf,
+        on_begun: impl FnOnce(Arc<dyn Disk>, Archive) + Send + 'static,
+    ) -> Result<CompletedBackup, RegionBackupError> {
+        let (content, point) = self.backup_content()?;
+        let archive = ArchiveRequest { point, on_begun: Box::new(on_begun) };
+        self.0.backups.write(path, content, Some(archive), RecordedBy::Caller).await
+    }
+
+    /// Backups and pieces share one clock. Otherwise a slow clock would date a backup before changes that it holds.
+    fn backup_content(self) -> Result<(BackupContent, ArchivePoint), RegionBackupError> {
+        let (view, point) = self.archive_point().ok_or(RegionBackupError::CatchingUp)?;
         let residency = self.residency_in(&view);
-        self.0.backups.write(path, view, self.0.tokens.file(), residency, recorded_by).await
+        let tokens = self.0.tokens.file();
+        Ok((BackupContent { view, taken_at_ms: point.time_ms(), tokens, residency }, point))
     }
 
     /// Returns the current view, and the point at which an archive can begin or a piece can end. Returns `None` while
@@ -68,6 +89,16 @@ impl<'a> Maintenance<'a> {
     /// Keeps the journal from `position` on for the archive, within the journal's limit.
     pub fn keep_journal_from(self, position: JournalPosition) {
         self.0.archive.set(position.segment);
+    }
+
+    /// Publishes the state of the archive.
+    pub fn report_archive(self, status: ArchiveStatus) {
+        *self.0.backups.archive_status() = Some(status);
+    }
+
+    /// Returns the state of the archive, if this process keeps one.
+    pub fn archive_status(self) -> Option<ArchiveStatus> {
+        self.0.backups.archive_status().clone()
     }
 
     /// Returns the list of spaces that a backup would get now.

@@ -6,13 +6,14 @@
 use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::thread;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::{io, thread};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tombolo_causality::ReplicaId;
 use tombolo_protocol::TokenFile;
 use tombolo_replication::space::Residency;
+use tombolo_storage::backup::archive::{Archive, ArchiveError, ArchivePoint};
 use tombolo_storage::backup::{
     self, BackupManifest, BackupPlacement, BackupTarget, BackupTargetError, BackupWriteError,
     LastBackups,
@@ -23,6 +24,7 @@ use tombolo_storage::{
 };
 
 use crate::host::clock::{instant, wall_ms};
+use crate::status::archive_status::ArchiveStatus;
 
 const RUNS_MAX: u32 = 1;
 
@@ -88,6 +90,34 @@ pub enum RecordedBy {
     Caller,
 }
 
+/// The moment of a region that a backup copies.
+pub(crate) struct BackupContent {
+    pub(crate) view: Arc<View>,
+    /// A time of the majority's clock, read after the view.
+    pub(crate) taken_at_ms: u64,
+    pub(crate) tokens: TokenFile,
+    pub(crate) residency: Residency,
+}
+
+/// The request to begin a backup's archive before its state is written.
+pub(crate) struct ArchiveRequest {
+    pub(crate) point: ArchivePoint,
+    /// Gets the backup's locked folder and the archive.
+    pub(crate) on_begun: Box<dyn FnOnce(Arc<dyn Disk>, Archive) + Send>,
+}
+
+impl ArchiveRequest {
+    fn begin(self, disk: &Arc<dyn Disk>) -> Result<(), StorageError> {
+        let archive =
+            Archive::begin(Arc::clone(disk), self.point).map_err(|error| match error {
+                ArchiveError::Disk(error) => StorageError::Disk(error),
+                error => StorageError::Disk(io::Error::other(error)),
+            })?;
+        (self.on_begun)(Arc::clone(disk), archive);
+        Ok(())
+    }
+}
+
 /// The handle that starts and stops backups. Cloning shares it.
 #[derive(Clone, Debug)]
 pub(crate) struct Backups(Arc<BackupState>);
@@ -99,6 +129,7 @@ struct BackupState {
     root: Option<PathBuf>,
     permits: Arc<Semaphore>,
     is_stopping: AtomicBool,
+    archive: Mutex<Option<ArchiveStatus>>,
     last: Mutex<LastBackups>,
     /// The data directory, which keeps `last`. This lock orders the writers of its file, so that no reader waits for a sync.
     disk: Mutex<Arc<dyn Disk>>,
@@ -122,6 +153,7 @@ impl Backups {
             root,
             permits: Arc::new(Semaphore::new(RUNS_MAX as usize)),
             is_stopping: AtomicBool::new(false),
+            archive: Mutex::default(),
             last: Mutex::new(last),
             disk: Mutex::new(Arc::clone(disk)),
         }))
@@ -142,6 +174,10 @@ impl Backups {
                 "cannot restrict the permissions of existing backups; other users may be able to read them"
             );
         }
+    }
+
+    pub(crate) fn archive_status(&self) -> MutexGuard<'_, Option<ArchiveStatus>> {
+        self.0.archive.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn last(&self) -> LastBackups {
@@ -179,13 +215,12 @@ impl Backups {
         }
     }
 
-    /// Writes a backup of `view` to `path`. Returns once it is durable.
+    /// Writes a backup of `content` to `path`. Returns once it is durable.
     pub(crate) async fn write(
         &self,
         path: PathBuf,
-        view: Arc<View>,
-        tokens: TokenFile,
-        residency: Residency,
+        content: BackupContent,
+        archive: Option<ArchiveRequest>,
         recorded_by: RecordedBy,
     ) -> Result<CompletedBackup, RegionBackupError> {
         let permit = self.try_acquire()?;
@@ -196,7 +231,7 @@ impl Backups {
         let backups = self.clone();
         let work = move || {
             lower_thread_priority("backup writer");
-            let written = backups.0.write(path, &view, &tokens, residency);
+            let written = backups.0.write(path, content, archive);
             if recorded_by == RecordedBy::Region {
                 backups.report(&written);
             }
@@ -226,12 +261,10 @@ impl BackupState {
     fn write(
         &self,
         path: PathBuf,
-        view: &View,
-        tokens: &TokenFile,
-        residency: Residency,
+        BackupContent { view, taken_at_ms, tokens, residency }: BackupContent,
+        archive: Option<ArchiveRequest>,
     ) -> Result<CompletedBackup, RegionBackupError> {
         let Some(root) = &self.root else { return Err(RegionBackupError::NotConfigured) };
-        let taken_at_ms = wall_ms();
         let began = instant();
         let full = || RegionBackupError::Full { path: path.clone() };
         let target = BackupTarget::create(root, &path).map_err(|error| match error {
@@ -242,6 +275,7 @@ impl BackupState {
             Some(Exhausted::Space) => full(),
             _ => failed(&error),
         })?;
+        let disk: Arc<dyn Disk> = Arc::new(disk);
         let should_continue = || !self.is_stopping.load(Ordering::Relaxed);
         let source = (&*self.cluster, self.author, taken_at_ms);
         let placement = BackupPlacement {
@@ -250,10 +284,11 @@ impl BackupState {
             taken_at_ms,
             residency,
         };
-        let small_files = token_file::write(&disk, tokens)
-            .and_then(|()| placement.write(&disk).map_err(StorageError::Disk))
+        let small_files = token_file::write(&*disk, &tokens)
+            .and_then(|()| placement.write(&*disk).map_err(StorageError::Disk))
+            .and_then(|()| archive.map_or(Ok(()), |archive| archive.begin(&disk)))
             .map_err(BackupWriteError::from_storage);
-        match small_files.and_then(|()| backup::back_up(view, &disk, source, &should_continue)) {
+        match small_files.and_then(|()| backup::back_up(&view, &*disk, source, &should_continue)) {
             Ok(manifest) => {
                 let residency = placement.residency;
                 Ok(CompletedBackup { path, manifest, residency, duration: began.elapsed() })
@@ -303,12 +338,17 @@ mod tests {
         let path = root.join("daily");
         let held = RealDisk::open(&path).unwrap();
         let backups = Backups::new("tombolo", author(), Some(root), &disk);
-        let refused =
-            backups.0.write(path.clone(), &view, &TokenFile::default(), Residency::default());
+        let content = || BackupContent {
+            view: Arc::clone(&view),
+            taken_at_ms: 1,
+            tokens: TokenFile::default(),
+            residency: Residency::default(),
+        };
+        let refused = backups.0.write(path.clone(), content(), None);
         assert!(matches!(refused, Err(RegionBackupError::Failed { .. })), "{refused:?}");
         assert!(matches!(RealDisk::open(&path), Err(DiskOpenError::Locked { .. })));
         drop(held);
-        backups.0.write(path, &view, &TokenFile::default(), Residency::default()).unwrap();
+        backups.0.write(path, content(), None).unwrap();
     }
 
     #[test]

@@ -18,6 +18,8 @@ pub struct LastBackups {
     pub succeeded_at_ms: u64,
     /// The latest failure, or 0.
     pub failed_at_ms: u64,
+    /// The latest gap in the archive, if there was one.
+    pub gap_at_ms: Option<u64>,
     /// The list of spaces in the latest success, if it is known.
     pub residency: Option<Residency>,
 }
@@ -48,12 +50,13 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let disk = RealDisk::open(directory.path()).unwrap();
         assert_eq!(LastBackups::read(&disk).unwrap(), LastBackups::default());
-        let times = LastBackups { succeeded_at_ms: 7, failed_at_ms: 5, residency: None };
+        let times = LastBackups { succeeded_at_ms: 7, failed_at_ms: 5, ..LastBackups::default() };
         times.write(&disk).unwrap();
         let golden = b"format = 1\nsucceeded_at_ms = 7\nfailed_at_ms = 5\n";
         assert_eq!(small_file::read(&disk, FILE).unwrap().unwrap(), golden);
         assert_eq!(LastBackups::read(&disk).unwrap(), times);
-        let with_list = LastBackups { residency: Some(Residency::default()), ..times };
+        let with_list =
+            LastBackups { gap_at_ms: Some(3), residency: Some(Residency::default()), ..times };
         with_list.write(&disk).unwrap();
         assert_eq!(LastBackups::read(&disk).unwrap(), with_list);
         small_file::replace(&disk, FILE, b"format = 2\n").unwrap();

@@ -10,7 +10,7 @@ use std::ffi::OsStr;
 use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
-use super::{manifest, placement};
+use super::{archive, manifest, placement};
 use crate::disk::exhausted::is_full;
 use crate::disk::{
     DiskOpenError, LOCK_NAME, RealDisk, SPACE_FOLDERS, create_directory, sync_parent,
@@ -140,7 +140,10 @@ impl BackupTarget {
     pub fn remove(&self) {
         let replaced = [manifest::FILE, token_file::FILE, placement::FILE];
         let replaced = replaced.into_iter().flat_map(|it| [it.to_owned(), format!("{it}.next")]);
-        for name in replaced.chain([state::FILE, LOCK_NAME].map(str::to_owned)) {
+        let files = fs::read_dir(&self.directory).into_iter().flatten().flatten();
+        let names = files.filter_map(|file| file.file_name().into_string().ok());
+        let pieces = names.filter(|name| name.starts_with(archive::FILE_PREFIX));
+        for name in replaced.chain(pieces).chain([state::FILE, LOCK_NAME].map(str::to_owned)) {
             if let Err(error) = fs::remove_file(self.directory.join(&name))
                 && error.kind() != io::ErrorKind::NotFound
             {
@@ -201,6 +204,7 @@ mod tests {
         let target = BackupTarget::create(root.path(), &path).unwrap();
         assert!(path.is_dir());
         drop(target.open().unwrap());
+        fs::write(path.join("changes.00000000.1.empty"), "").unwrap();
         target.remove();
         assert!(root.path().join("here").is_dir());
         assert!(!root.path().join("here/2026").exists());

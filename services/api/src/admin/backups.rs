@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use tombolo_bodies::backups::{BackupBody, BackupPlacementBody};
+use tombolo_bodies::backups::{BackupArchiveBody, BackupBody, BackupPlacementBody};
 use tombolo_datatypes::JsonText;
 use tombolo_region::{CompletedBackup, RecordedBy, Region};
 
@@ -53,6 +53,19 @@ pub(crate) fn placement_body(region: &Region) -> BackupPlacementBody {
         failed_at: (last.failed_at_ms > last.succeeded_at_ms)
             .then(|| rfc3339::text(last.failed_at_ms)),
     }
+}
+
+/// Describes the archive, if the region keeps one.
+pub(crate) fn archive_body(region: &Region) -> Option<BackupArchiveBody> {
+    let status = region.maintenance().archive_status()?;
+    let range_ms = status.range_ms.as_ref();
+    Some(BackupArchiveBody {
+        from: range_ms.map(|range| rfc3339::text(*range.start())),
+        until: range_ms.map(|range| rfc3339::text(*range.end())),
+        bytes: status.bytes,
+        is_stalled: status.is_stalled(region.data().clock_ms()),
+        gap_at: region.maintenance().last_backups().gap_at_ms.map(rfc3339::text),
+    })
 }
 
 /// Answers `POST /v1/backups`.

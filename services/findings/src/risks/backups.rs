@@ -10,6 +10,8 @@ use crate::status::{ClusterStatus, RegionReport};
 
 /// The age from which an unscheduled backup is overdue: a day, and time for the next one to finish.
 const OVERDUE: Duration = Duration::from_hours(26);
+/// The time for which a gap in an archive is reported. The alert rule has the same.
+const GAP_WARNING_TIME: Duration = Duration::from_hours(1);
 
 pub(super) fn check(status: &ClusterStatus) -> Vec<Finding> {
     let mut risks = Vec::new();
@@ -32,6 +34,31 @@ pub(super) fn check(status: &ClusterStatus) -> Vec<Finding> {
         risks.extend(problem.map(|problem| Finding::warning(Check::Backups, problem, advice)));
     }
     risks.extend(old_placements(status));
+    risks.extend(archives(status));
+    risks
+}
+
+fn archives(status: &ClusterStatus) -> Vec<Finding> {
+    let mut risks = Vec::new();
+    for (report, region) in status.current() {
+        let Some(archive) = &region.backup_archive else { continue };
+        let name = &report.name;
+        if archive.is_stalled {
+            let problem = format!(
+                "the archive of {name} is stalled, so a restore would lack the latest changes"
+            );
+            let advice = "Its log has the cause; see docs/alerts/backup-failed.md.";
+            risks.push(Finding::warning(Check::Backups, problem, advice));
+        }
+        if let Some(gap_at) = &archive.gap_at
+            && region.age(gap_at).is_some_and(|age| age < GAP_WARNING_TIME)
+        {
+            let problem = format!("the archive of {name} has a gap, found at {gap_at}");
+            let advice = "A new backup continues the archive. `tombolo backups` lists the times that can be \
+                          restored; see docs/alerts/backup-failed.md.";
+            risks.push(Finding::warning(Check::Backups, problem, advice));
+        }
+    }
     risks
 }
 

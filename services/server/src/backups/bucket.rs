@@ -2,6 +2,7 @@
 //!
 //! All calls block. Files move in parts, and one part is in memory at a time.
 
+mod archive;
 mod progress;
 mod upload;
 
@@ -15,6 +16,7 @@ use object_store::list::{PaginatedListOptions, PaginatedListStore as _};
 use object_store::path::Path as Key;
 use object_store::{GetOptions, ObjectStore as _, ObjectStoreExt as _};
 use tombolo_settings::{Backup, S3Url};
+use tombolo_storage::backup::archive::PieceName;
 use tombolo_storage::backup::{
     BackupManifest, BackupPlacement, MANIFEST_FILE, PLACEMENT_FILE, STATE_FILE, TOKEN_FILE,
 };
@@ -228,12 +230,11 @@ impl Repository for Bucket {
     fn remove(&self, folder: &str) -> anyhow::Result<()> {
         self.abort_recorded(folder)?;
         for file in [MANIFEST_FILE, UPLOAD_ID, STATE_FILE, TOKEN_FILE, PLACEMENT_FILE] {
-            let key = self.key(folder, file);
-            if_found(self.client.send(
-                &format!("delete {key}"),
-                RetryTime::Brief,
-                async |attempt| Ok(attempt.store.delete(&key).await?),
-            ))?;
+            self.delete(folder, file)?;
+        }
+        let files = self.list(folder, RetryTime::Brief)?.files;
+        for piece in files.keys().filter(|file| PieceName::parse(file).is_some()) {
+            self.delete(folder, piece)?;
         }
         Ok(())
     }

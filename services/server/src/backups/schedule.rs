@@ -1,18 +1,20 @@
 //! The schedule writes a regular backup when the last one is an interval old, and an extra one when the newest backup
-//! has an old list of spaces. It uploads each, and prunes older ones.
+//! has an old list of spaces, or no archive that goes on. It uploads each, and prunes older ones.
 //!
 //! Its only state is the backup directory. Each round does whatever is missing there, so a restart or a
 //! retry repeats no finished step, and a long downtime causes one backup. A region that was down
 //! during a change of a space finds the old list there when it returns.
 
+mod archiving;
+
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fs, future, thread};
+use std::{fs, future};
 
 use anyhow::Context as _;
-use tokio::sync::{Semaphore, oneshot, watch};
+use tokio::sync::{Semaphore, watch};
 use tokio::time::{sleep, timeout};
 use tombolo_region::{RecordedBy, Region, RegionBackupError};
 use tombolo_replication::space::Residency;
@@ -21,6 +23,8 @@ use tombolo_settings::Settings;
 use tombolo_storage::backup::{LastBackups, create_space_root};
 use tombolo_storage::{lower_thread_priority, with_causes};
 
+use super::archiver::Archiver;
+use super::background::detached;
 use super::client::StopSignal;
 use super::series::{BackupKind, BackupSeries, ExtraRetention, ScheduledBackup};
 use super::{BackupFault, Bucket, LocalRepository, Repository as _, RetryTime};
@@ -43,6 +47,7 @@ pub(crate) struct Schedule {
     settings: Backup,
     directory: PathBuf,
     series: BackupSeries,
+    archiver: Arc<Archiver>,
     /// Has one permit, which the thread of an upload holds. It may outlive [`Self::run`].
     upload: Arc<Semaphore>,
 }
@@ -63,7 +68,13 @@ impl Schedule {
         if let Some(url) = &backup.s3_url {
             Bucket::open(url, backup, log_wait).context("cannot use backup.s3_url")?;
         }
-        let extras = ExtraRetention::UntilSuperseded;
+        let archiver = Arc::new(Archiver::new(backup));
+        // With an archive, an extra backup alone restores the times up to the next one.
+        let extras = if archiver.is_on() {
+            ExtraRetention::LikeRegular
+        } else {
+            ExtraRetention::UntilSuperseded
+        };
         Ok(Self {
             settings: backup.clone(),
             directory: backup.directory.path().map(Path::to_owned).unwrap_or_default(),
@@ -73,6 +84,7 @@ impl Schedule {
                 backup.keep,
                 extras,
             ),
+            archiver,
             upload: Arc::new(Semaphore::new(1)),
         })
     }
@@ -82,6 +94,14 @@ impl Schedule {
         if self.settings.interval.is_zero() {
             return future::pending().await;
         }
+        tokio::select! {
+            biased;
+            never = self.archiver.run(region) => never,
+            never = self.take_backups(region) => never,
+        }
+    }
+
+    async fn take_backups(&self, region: &Region) -> Infallible {
         let mut retry = FIRST_RETRY;
         let mut residency = Residency::default();
         loop {
@@ -89,7 +109,7 @@ impl Schedule {
             let pause = match self.round(region).await {
                 Ok(regular_at_ms) => {
                     retry = FIRST_RETRY;
-                    time_left(regular_at_ms, self.settings.interval, region.data().now_ms())
+                    time_left(regular_at_ms, self.settings.interval, region.data().clock_ms())
                         .min(PAUSE_MAX)
                 }
                 Err(error) if error.downcast_ref().is_some_and(RegionBackupError::is_transient) => {
@@ -107,6 +127,7 @@ impl Schedule {
             };
             tokio::select! {
                 () = sleep(pause) => {}
+                () = self.archiver.await_end() => {}
                 () = region.maintenance().await_other_residency(&residency) => retry = FIRST_RETRY,
             }
         }
@@ -129,11 +150,13 @@ impl Schedule {
         let WrittenBackup { folder, kind, residency, .. } = newest;
         let (_running, stop) = watch::channel(());
         let finished = folder.clone();
+        let stop_reading = stop.clone();
         let finish = move |schedule: &Self| {
             let _permit = permit;
             schedule.finish(&finished, stop)
         };
-        if self.in_background(finish).await? {
+        let is_new = self.in_background(finish).await?;
+        if is_new {
             match kind {
                 BackupKind::Regular => tracing::info!(folder, "scheduled backup finished"),
                 BackupKind::Extra => tracing::info!(folder, "extra backup finished"),
@@ -148,14 +171,19 @@ impl Schedule {
             // A restore has emptied the data directory, or another node has taken the backup.
             self.record(region, move |last| last.residency = residency).await;
         }
+        if self.archiver.is_on() && (is_new || self.archiver.lacks_ranges()) {
+            self.read_ranges(stop_reading).await;
+        }
         Ok(regular_at_ms)
     }
 
     /// Writes a backup if one is due. Returns the newest backup, and the time of the last regular one.
     async fn ensure_written(&self, region: &Region) -> anyhow::Result<(WrittenBackup, u64)> {
         let mut backups = self.in_background(Self::sweep).await?;
-        let now_ms = region.data().now_ms();
-        backups.retain(|backup| backup.is_readable && backup.taken_at_ms <= now_ms);
+        backups.retain(|backup| backup.is_readable);
+        self.check_archives(region, &backups).await?;
+        let now_ms = region.data().clock_ms();
+        backups.retain(|backup| backup.taken_at_ms <= now_ms);
         let regular = backups.iter().rfind(|backup| backup.kind == BackupKind::Regular);
         let is_recent = |at_ms: &u64| !time_left(*at_ms, self.settings.interval, now_ms).is_zero();
         let regular_at_ms = regular.map(|backup| backup.taken_at_ms).filter(is_recent);
@@ -165,16 +193,21 @@ impl Schedule {
             return Ok((regular, taken_at_ms));
         };
         let mut newest = self.in_background(move |schedule| Ok(schedule.read(newest))).await?;
-        if region.maintenance().residency().outdates(newest.residency.as_ref(), region.name()) {
+        if region.maintenance().residency().outdates(newest.residency.as_ref(), region.name())
+            || self.archiver.needs_backup(&newest.folder)
+        {
             newest = self.write(region, BackupKind::Extra).await?;
         }
         Ok((newest, regular_at_ms))
     }
 
     async fn write(&self, region: &Region, kind: BackupKind) -> anyhow::Result<WrittenBackup> {
-        let folder = self.series.folder_at(region.data().now_ms(), kind);
-        let path = self.directory.join(&folder);
-        let written = region.maintenance().back_up(path, RecordedBy::Caller).await?;
+        let folder = self.series.folder_at(region.data().clock_ms(), kind);
+        let written = if self.archiver.is_on() {
+            self.archiver.back_up(region, &folder).await?
+        } else {
+            region.maintenance().back_up(self.directory.join(&folder), RecordedBy::Caller).await?
+        };
         let taken_at_ms = written.manifest.taken_at_ms;
         Ok(WrittenBackup { folder, kind, taken_at_ms, residency: Some(written.residency) })
     }
@@ -201,12 +234,12 @@ impl Schedule {
         let s3_url = &self.settings.s3_url;
         let local = self.directory.join(folder);
         let mark = local.join(FINISHED);
-        let destination = s3_url.as_ref().map(ToString::to_string).unwrap_or_default();
-        if fs::read_to_string(&mark).is_ok_and(|marked| marked == destination) {
+        if self.is_finished(folder) {
             return Ok(false);
         }
         // This comes first, so that an outage of the bucket does not fill the disk.
-        self.series.prune(&LocalRepository(&self.directory), folder)?;
+        let spared = self.archiver.open_folders();
+        self.series.prune(&LocalRepository(&self.directory), folder, &spared)?;
         if let Some(url) = s3_url {
             // Opening it anew picks up rotated credentials.
             let mut bucket = Bucket::open(url, &self.settings, log_wait)?.until(stop);
@@ -216,14 +249,29 @@ impl Schedule {
             {
                 anyhow::bail!("cannot read the backup {folder} back from {url}: {fault}");
             }
+            self.archiver.hand_over(folder, Some(&bucket));
             // The backup has arrived, and the next one prunes again.
-            if let Err(error) = self.series.prune(&bucket, folder) {
+            if let Err(error) = self.series.prune(&bucket, folder, &[]) {
                 tracing::warn!(error = with_causes(&*error), "cannot prune the bucket");
             }
+        } else {
+            self.archiver.hand_over(folder, None);
         }
-        fs::write(&mark, destination)
+        if spared.iter().any(|open| open != folder) {
+            self.series.prune(&LocalRepository(&self.directory), folder, &[])?;
+        }
+        fs::write(&mark, self.destination())
             .with_context(|| format!("cannot write {}", mark.display()))?;
         Ok(true)
+    }
+
+    fn destination(&self) -> String {
+        self.settings.s3_url.as_ref().map(ToString::to_string).unwrap_or_default()
+    }
+
+    fn is_finished(&self, folder: &str) -> bool {
+        let mark = self.directory.join(folder).join(FINISHED);
+        fs::read_to_string(mark).is_ok_and(|marked| marked == self.destination())
     }
 
     /// Stores the outcome of a backup.
@@ -242,21 +290,17 @@ impl Schedule {
         }
     }
 
-    /// Runs blocking work on a detached thread, so that a stop need not wait for it.
+    /// Runs blocking work at a low priority.
     async fn in_background<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Self) -> anyhow::Result<T> + Send + 'static,
     ) -> anyhow::Result<T> {
         let schedule = self.clone();
-        let (reply, result) = oneshot::channel();
-        let space = tombolo_storage::current_space();
-        thread::Builder::new().name("backup".to_owned()).spawn(move || {
-            tombolo_storage::set_current_space(space);
+        let work = move || {
             lower_thread_priority("backup schedule");
-            // The region may have stopped.
-            reply.send(work(&schedule)).ok();
-        })?;
-        result.await.context("the backup's thread panicked")?
+            work(&schedule)
+        };
+        detached(work).await?
     }
 }
 

@@ -31,7 +31,6 @@ pub(super) enum ExtraRetention {
     /// It goes once a newer readable backup exists.
     UntilSuperseded,
     /// It stays as long as the regular backup before it.
-    #[cfg_attr(not(test), expect(dead_code, reason = "only an archive of changes needs it"))]
     LikeRegular,
 }
 
@@ -155,8 +154,13 @@ impl BackupSeries {
         Ok(backups)
     }
 
-    /// Removes the surplus backups. Keeps all unless `current` is readable.
-    pub(super) fn prune(&self, repository: &dyn Repository, current: &str) -> anyhow::Result<()> {
+    /// Removes the surplus backups, but for those in `spared`. Keeps all unless `current` is readable.
+    pub(super) fn prune(
+        &self,
+        repository: &dyn Repository,
+        current: &str,
+        spared: &[String],
+    ) -> anyhow::Result<()> {
         let mut backups = self.sweep(repository)?;
         anyhow::ensure!(
             backups.iter().any(|backup| backup.folder == current && backup.is_readable),
@@ -165,7 +169,9 @@ impl BackupSeries {
         // It is the newest, even if the clock has stepped back.
         backups.sort_by_key(|backup| backup.folder == current);
         for folder in self.surplus(&backups) {
-            remove(repository, folder);
+            if !spared.iter().any(|it| it == folder) {
+                remove(repository, folder);
+            }
         }
         Ok(())
     }

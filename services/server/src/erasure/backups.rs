@@ -5,6 +5,7 @@
 use std::path::{Path, PathBuf};
 
 use tombolo_settings::Settings;
+use tombolo_storage::backup::archive::FILE_PREFIX;
 use tombolo_storage::backup::{
     BackupManifest, MANIFEST_FILE, PLACEMENT_FILE, STATE_FILE, TOKEN_FILE,
 };
@@ -38,13 +39,26 @@ fn is_own(backup: &Path, settings: &Settings) -> bool {
     // A kill has left it without an owner. A backup that is being written is locked.
     let folder = Path::new(Settings::SPACES_FOLDER).join(settings.space_name().as_str());
     settings.backup.directory.path().is_some_and(|root| root.ends_with(folder))
-        && backup.join(STATE_FILE).exists()
+        && (backup.join(STATE_FILE).exists() || pieces(backup).is_ok_and(|it| !it.is_empty()))
         && !backup.join(MANIFEST_FILE).exists()
         && CopyOnWriteDisk::open(backup).is_ok()
 }
 
+/// Returns the files of a backup's archive, with the one that was being written.
+fn pieces(backup: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    let mut paths = entries(backup)?;
+    paths.retain(|path| {
+        let name = path.file_name().and_then(|name| name.to_str());
+        name.is_some_and(|name| name.starts_with(FILE_PREFIX)) && path.is_file()
+    });
+    Ok(paths)
+}
+
 /// Removes the manifest last, so that a repetition finds the rest. Another backup within this one stays.
 pub(super) fn remove(backup: &Path) -> anyhow::Result<()> {
+    for piece in pieces(backup)? {
+        super::remove(&piece)?;
+    }
     for file in [STATE_FILE, TOKEN_FILE, PLACEMENT_FILE, MANIFEST_FILE] {
         super::remove(&backup.join(file))?;
     }

@@ -115,8 +115,12 @@ impl<'a> Runner<'a> {
         region: &Region,
         served: &ServedRegion,
     ) -> Option<&'static str> {
+        let stop = async {
+            self.stop.requested().await;
+            self.backups.add_last_pieces(region).await;
+        };
         tokio::select! {
-            () = self.stop.requested() => None,
+            () = stop => None,
             part = region.health().failed() => Some(part),
             () = served.gather_statistics() => Some("statistics"),
             never = self.backups.run(region) => match never {},

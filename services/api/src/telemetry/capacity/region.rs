@@ -31,7 +31,7 @@ fn storage(region: &Region) -> Vec<Resource> {
             "the journal",
             "Bring back or remove the member that is behind, or raise journal.journal_bytes_max. \
              At the limit, that member will need a state transfer. If `tombolo members` shows one in \
-             progress, wait for its end.",
+             progress, wait for its end. A stalled archive keeps the journal too.",
         )
         .set_by("journal.journal_bytes_max")
         .fills(Fills::WithTime)

@@ -104,17 +104,9 @@ impl Bucket {
     ) -> anyhow::Result<()> {
         let key = self.key(folder, STATE_FILE);
         let length = file.metadata()?.len();
-        let part_bytes = PART_BYTES.max(length.div_ceil(UPLOAD_PARTS_MAX));
-        let count = usize::try_from(length.div_ceil(part_bytes))?;
+        let count = usize::try_from(length.div_ceil(part_bytes(length)))?;
         for index in progress.parts().len()..count {
-            let start = index as u64 * part_bytes;
-            let mut part = vec![0; part_bytes.min(length - start).try_into()?];
-            file.read_exact_at(&mut part, start)?;
-            let action = format!("upload part {} of {count} of {key}", index + 1);
-            let sent = self.client.put(&action, part, async |store, part| {
-                store.put_part(&key, id, index, part).await
-            })?;
-            progress.push(sent.content_id);
+            progress.push(self.send_part(file, &key, id, index)?.content_id);
         }
         let joined =
             self.client.send(&format!("complete the upload of {key}"), Long, async |attempt| {
@@ -134,8 +126,27 @@ impl Bucket {
         }
     }
 
+    pub(super) fn send_part(
+        &self,
+        file: &File,
+        key: &Key,
+        id: &String,
+        index: usize,
+    ) -> anyhow::Result<PartId> {
+        let length = file.metadata()?.len();
+        let part_bytes = part_bytes(length);
+        let start = index as u64 * part_bytes;
+        let mut part = vec![0; part_bytes.min(length - start).try_into()?];
+        file.read_exact_at(&mut part, start)?;
+        let count = length.div_ceil(part_bytes);
+        let action = format!("upload part {} of {count} of {key}", index + 1);
+        Ok(self
+            .client
+            .put(&action, part, async |store, part| store.put_part(key, id, index, part).await)?)
+    }
+
     /// Writes a small object.
-    fn write(&self, folder: &str, file: &str, body: &[u8]) -> Result<(), BucketError> {
+    pub(super) fn write(&self, folder: &str, file: &str, body: &[u8]) -> Result<(), BucketError> {
         let key = self.key(folder, file);
         let action = format!("write {key}");
         let written = self
@@ -177,7 +188,7 @@ impl Bucket {
     }
 
     /// Aborts all uploads of `key` but `kept`. It needs a further permission, so it serves only for unknown ids.
-    fn abort_listed(&self, key: &Key, kept: Option<&str>) -> Result<(), BucketError> {
+    pub(super) fn abort_listed(&self, key: &Key, kept: Option<&str>) -> Result<(), BucketError> {
         // `object_store` lacks this call.
         let query = SignedUrlOptions::new().with_query([("uploads", ""), ("prefix", key.as_ref())]);
         let root = Key::default();
@@ -195,7 +206,7 @@ impl Bucket {
         others.try_for_each(|id| self.abort(key, id))
     }
 
-    fn abort(&self, key: &Key, id: &str) -> Result<(), BucketError> {
+    pub(super) fn abort(&self, key: &Key, id: &str) -> Result<(), BucketError> {
         let id = id.to_owned();
         let aborted =
             self.client.send(&format!("abort the upload of {key}"), Brief, async |attempt| {
@@ -205,8 +216,13 @@ impl Bucket {
     }
 }
 
+/// Returns the size of each part of a file, but for the last.
+pub(super) fn part_bytes(file_bytes: u64) -> u64 {
+    PART_BYTES.max(file_bytes.div_ceil(UPLOAD_PARTS_MAX))
+}
+
 /// A backup matters more than the removal of old parts, so a missing permission for that stops none.
-fn warn_if_refused(result: Result<(), BucketError>) -> Result<(), BucketError> {
+pub(super) fn warn_if_refused(result: Result<(), BucketError>) -> Result<(), BucketError> {
     match result {
         Err(error) if error.concerns_object() => {
             warn_of_open_upload(&error);
@@ -216,6 +232,6 @@ fn warn_if_refused(result: Result<(), BucketError>) -> Result<(), BucketError> {
     }
 }
 
-fn warn_of_open_upload(error: &BucketError) {
+pub(super) fn warn_of_open_upload(error: &BucketError) {
     tracing::warn!(%error, "an unfinished upload may stay open");
 }

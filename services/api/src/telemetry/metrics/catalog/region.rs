@@ -102,4 +102,36 @@ fn report_backups(region: &Region, out: &mut Section) {
     if last.failed_at_ms > 0 {
         failure.millis(&[], last.failed_at_ms);
     }
+    let gap = out.gauge(
+        "tombolo_backup_archive_last_gap_time_seconds",
+        "Unix time at which the last gap in the archive was found. Absent if there was none.",
+    );
+    if let Some(gap_at_ms) = last.gap_at_ms {
+        gap.millis(&[], gap_at_ms);
+    }
+    report_archive(region, out);
+}
+
+fn report_archive(region: &Region, out: &mut Section) {
+    let status = region.maintenance().archive_status();
+    let end = out.gauge(
+        "tombolo_backup_archive_end_time_seconds",
+        "The latest Unix time that a restore can reach; with a bucket, from there. Absent without an archive.",
+    );
+    if let Some(range_ms) = status.as_ref().and_then(|status| status.range_ms.as_ref()) {
+        end.millis(&[], *range_ms.end());
+    }
+    let bytes = out.gauge(
+        "tombolo_backup_archive_bytes",
+        "Size of the archived changes of all scheduled backups. Absent without an archive.",
+    );
+    if let Some(status) = &status {
+        bytes.value(&[], status.bytes);
+    }
+    let is_stalled = status.is_some_and(|status| status.is_stalled(region.data().clock_ms()));
+    out.gauge(
+        "tombolo_backup_archive_stalled",
+        "1 if writing or uploading the archive fails or is overdue, else 0.",
+    )
+    .value(&[], is_stalled);
 }

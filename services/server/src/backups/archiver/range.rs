@@ -1,0 +1,84 @@
+//! Each backup restores the times from its own to the end of its archive. Ranges that touch form one.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io;
+use std::ops::RangeInclusive;
+use std::path::Path;
+
+use tombolo_storage::backup::archive::PieceName;
+
+/// The pieces in one folder, each with its length in bytes.
+#[derive(Debug, Default)]
+pub(super) struct FolderPieces(pub(super) BTreeMap<PieceName, u64>);
+
+impl FolderPieces {
+    pub(super) fn of_listing(files: &BTreeMap<String, u64>) -> Self {
+        Self(
+            files
+                .iter()
+                .filter_map(|(file, bytes)| Some((PieceName::parse(file)?, *bytes)))
+                .collect(),
+        )
+    }
+
+    pub(super) fn read(folder: &Path) -> io::Result<Self> {
+        let mut pieces = BTreeMap::new();
+        for entry in fs::read_dir(folder)? {
+            let entry = entry?;
+            let Some(name) = entry.file_name().to_str().and_then(PieceName::parse) else {
+                continue;
+            };
+            // An empty piece may be replaced at any time.
+            pieces.insert(name, if name.is_empty() { 0 } else { entry.metadata()?.len() });
+        }
+        Ok(Self(pieces))
+    }
+
+    pub(super) fn chain(&self) -> Vec<PieceName> {
+        PieceName::chain(self.0.keys().copied())
+    }
+
+    /// Returns the size of the pieces with frames.
+    pub(super) fn bytes(&self) -> u64 {
+        self.0.iter().filter(|(name, _)| !name.is_empty()).map(|(_, bytes)| bytes).sum()
+    }
+}
+
+/// The times that one backup restores, in ms since 1970, and the size of its archive.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct BackupRange {
+    pub(super) from_ms: u64,
+    pub(super) until_ms: u64,
+    pub(super) bytes: u64,
+}
+
+/// Returns the latest range without a gap.
+pub(super) fn latest(ranges: impl Iterator<Item = BackupRange>) -> Option<RangeInclusive<u64>> {
+    let mut ranges = Vec::from_iter(ranges.map(|it| it.from_ms..=it.until_ms.max(it.from_ms)));
+    ranges.sort_unstable_by_key(|range| *range.start());
+    ranges.into_iter().reduce(|earlier, later| {
+        if later.start() <= earlier.end() {
+            *earlier.start()..=*earlier.end().max(later.end())
+        } else {
+            later
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn joined(times: &[(u64, u64)]) -> Option<RangeInclusive<u64>> {
+        latest(times.iter().map(|&(from_ms, until_ms)| BackupRange { from_ms, until_ms, bytes: 0 }))
+    }
+
+    #[test]
+    fn the_latest_range_begins_after_the_last_gap() {
+        assert_eq!(joined(&[]), None);
+        assert_eq!(joined(&[(5, 0)]), Some(5..=5));
+        assert_eq!(joined(&[(20, 25), (1, 9), (10, 20)]), Some(10..=25));
+        assert_eq!(joined(&[(1, 30), (10, 20)]), Some(1..=30));
+    }
+}

@@ -1,0 +1,121 @@
+//! Pieces are uploaded in order, so the bucket always has a start of the archive.
+//!
+//! One listing tells where to go on, after a start and after a failure. Otherwise a piece costs one request, and the
+//! deletion of the empty piece that it replaces costs another.
+
+use std::fs::File;
+use std::io::ErrorKind;
+
+use tombolo_storage::backup::MANIFEST_FILE;
+use tombolo_storage::backup::archive::PieceName;
+
+use super::lock;
+use super::open_archive::{ArchivePhase, OpenArchive};
+use super::range::FolderPieces;
+use crate::backups::{Bucket, RetryTime};
+
+/// The pieces of one archive that the bucket has.
+#[derive(Debug)]
+pub(super) struct UploadedPieces {
+    /// The number of those with frames.
+    count: usize,
+    /// The empty ones, oldest first.
+    empty: Vec<PieceName>,
+}
+
+impl OpenArchive {
+    /// Uploads the pieces that exist now. A gap is no error: it ends the archive.
+    pub(super) fn upload(&self, bucket: &Bucket) -> anyhow::Result<()> {
+        let mut known = lock(&self.uploaded);
+        if !self.is_uploading() {
+            return Ok(());
+        }
+        if known.is_none() {
+            *known = self.list_uploaded(bucket)?;
+        }
+        let Some(mut uploaded) = known.take() else { return Ok(()) };
+        let missing = self.progress().pieces.get(uploaded.count..).unwrap_or_default().to_vec();
+        for name in missing {
+            if uploaded.empty.contains(&name) || !self.is_uploading() {
+                break;
+            }
+            let file = match File::open(self.path.join(name.to_string())) {
+                Err(error) if error.kind() == ErrorKind::NotFound => {
+                    // An empty piece has been replaced, and the next round uploads its successor.
+                    if !name.is_empty() {
+                        self.abandon(format!("the piece {name} has disappeared"));
+                    }
+                    break;
+                }
+                file => file?,
+            };
+            bucket.upload_piece(&file, &self.folder, name)?;
+            self.progress().uploaded_ms = Some(name.closed_ms);
+            if name.is_empty() {
+                uploaded.empty.push(name);
+            } else {
+                uploaded.count += 1;
+            }
+        }
+        self.delete_replaced(bucket, &mut uploaded)?;
+        *known = Some(uploaded);
+        Ok(())
+    }
+
+    fn is_uploading(&self) -> bool {
+        let progress = self.progress();
+        progress.phase != ArchivePhase::Closed && !progress.pieces.is_empty()
+    }
+
+    /// Returns `None` if the local pieces do not continue what the bucket has.
+    fn list_uploaded(&self, bucket: &Bucket) -> anyhow::Result<Option<UploadedPieces>> {
+        let is_finished = self.progress().is_finished;
+        let files = bucket.list(&self.folder, RetryTime::Brief)?.files;
+        if is_finished && !files.contains_key(MANIFEST_FILE) {
+            self.abandon("the backup has disappeared from the bucket".to_owned());
+            return Ok(None);
+        }
+        let listed = FolderPieces::of_listing(&files);
+        let chain = listed.chain();
+        let (empty, with_frames): (Vec<PieceName>, Vec<PieceName>) =
+            listed.0.into_keys().partition(|name| name.is_empty());
+        let mut progress = self.progress();
+        progress.uploaded_ms = Some(chain.last().map_or(0, |last| last.closed_ms));
+        let foreign = with_frames.iter().find(|name| progress.pieces.binary_search(name).is_err());
+        drop(progress);
+        if let Some(name) = foreign {
+            self.abandon(format!("the bucket has the piece {name}, which the directory lacks"));
+            return Ok(None);
+        }
+        let count = chain.iter().filter(|name| !name.is_empty()).count();
+        Ok(Some(UploadedPieces { count, empty }))
+    }
+
+    fn delete_replaced(
+        &self,
+        bucket: &Bucket,
+        uploaded: &mut UploadedPieces,
+    ) -> anyhow::Result<()> {
+        let count = uploaded.count as u64;
+        let current = uploaded.empty.pop_if(|last| last.number == count);
+        for replaced in uploaded.empty.drain(..) {
+            match bucket.delete(&self.folder, &replaced.to_string()) {
+                // A bucket may forbid deletions. Readers ignore replaced pieces, and pruning warns of the refusal.
+                Err(error) if error.concerns_object() => {
+                    tracing::debug!(%error, "a replaced piece stays in the bucket");
+                    break;
+                }
+                deleted => deleted?,
+            }
+        }
+        uploaded.empty.extend(current);
+        Ok(())
+    }
+
+    /// Ends the archive and its uploads.
+    fn abandon(&self, gap: String) {
+        let mut progress = self.progress();
+        progress.end(Some(gap));
+        progress.pieces.clear();
+    }
+}
