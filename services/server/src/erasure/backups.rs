@@ -2,8 +2,10 @@
 //!
 //! Other regions and spaces may share the directory. So a backup's manifest or name decides, and not its place.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 
+use anyhow::Context as _;
 use tombolo_settings::Settings;
 use tombolo_storage::backup::archive::FILE_PREFIX;
 use tombolo_storage::backup::{
@@ -56,8 +58,9 @@ fn pieces(backup: &Path) -> anyhow::Result<Vec<PathBuf>> {
 
 /// Removes the manifest last, so that a repetition finds the rest. Another backup within this one stays.
 pub(super) fn remove(backup: &Path) -> anyhow::Result<()> {
+    // There may be thousands. The next removal makes theirs durable too.
     for piece in pieces(backup)? {
-        super::remove(&piece)?;
+        fs::remove_file(&piece).with_context(|| format!("cannot remove {}", piece.display()))?;
     }
     for file in [STATE_FILE, TOKEN_FILE, PLACEMENT_FILE, MANIFEST_FILE] {
         super::remove(&backup.join(file))?;
@@ -66,4 +69,21 @@ pub(super) fn remove(backup: &Path) -> anyhow::Result<()> {
         super::remove(backup)?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn erasure_removes_the_pieces_beside_another_backup() {
+        let backup = tempfile::tempdir().unwrap();
+        let inner = backup.path().join("inner");
+        fs::create_dir(&inner).unwrap();
+        for file in ["changes.00000000.2.1", "changes.next"] {
+            fs::write(backup.path().join(file), "").unwrap();
+        }
+        remove(backup.path()).unwrap();
+        assert_eq!(entries(backup.path()).unwrap(), [inner]);
+    }
 }

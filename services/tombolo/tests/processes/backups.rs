@@ -1,5 +1,6 @@
 //! Tests online backups and restores.
 
+pub(crate) mod archiver;
 mod buckets;
 mod faults;
 mod faulty_bucket;

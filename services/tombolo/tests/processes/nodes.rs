@@ -1,6 +1,7 @@
 //! Tests the nodes of a region that do not hold its lease.
 
 mod access;
+mod archive;
 mod emptied;
 mod reads;
 mod relay;

@@ -55,7 +55,7 @@ pub(super) struct BackupRange {
 
 /// Returns the latest range without a gap.
 pub(super) fn latest(ranges: impl Iterator<Item = BackupRange>) -> Option<RangeInclusive<u64>> {
-    let mut ranges = Vec::from_iter(ranges.map(|it| it.from_ms..=it.until_ms.max(it.from_ms)));
+    let mut ranges: Vec<_> = ranges.map(|it| it.from_ms..=it.until_ms.max(it.from_ms)).collect();
     ranges.sort_unstable_by_key(|range| *range.start());
     ranges.into_iter().reduce(|earlier, later| {
         if later.start() <= earlier.end() {

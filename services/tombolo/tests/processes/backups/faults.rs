@@ -12,7 +12,7 @@ use crate::support::{CliRun, LocalRegion, eventually};
 
 pub(super) const URL: &str = "s3://bucket";
 
-fn set_key(root: &Path, id: &str) {
+pub(super) fn set_key(root: &Path, id: &str) {
     let text = format!("[default]\naws_access_key_id={id}\naws_secret_access_key=secret");
     fs::write(root.join("credentials"), text).unwrap();
 }
