@@ -385,7 +385,24 @@ tests:
         eval_time: 1m
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
-            exp_annotations: { summary: "The last backup of a failed", runbook: docs/alerts/backup-failed.md }
+            exp_annotations: { summary: "The last backup or the archive of a failed", runbook: docs/alerts/backup-failed.md }
+
+  - name: TomboloBackupFailed for an archive
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_backup_archive_stalled{instance="a"}', values: 1x9 0x80 }
+      - { series: 'tombolo_backup_archive_last_gap_time_seconds{instance="b"}', values: 10x90 }
+      - { series: 'tombolo_backup_last_failure_time_seconds{instance="b"}', values: 10x90 }
+      - { series: 'tombolo_backup_last_success_time_seconds{instance="b"}', values: 11x90 }
+    alert_rule_test:
+      - alertname: TomboloBackupFailed
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "The last backup or the archive of a failed", runbook: docs/alerts/backup-failed.md }
+          - exp_labels: { severity: warning, instance: b }
+            exp_annotations: { summary: "The last backup or the archive of b failed", runbook: docs/alerts/backup-failed.md }
+      - { alertname: TomboloBackupFailed, eval_time: 65m, exp_alerts: [] }
 
   - name: TomboloBackupOverdue
     interval: 1m
@@ -683,7 +700,7 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: { severity: warning, instance: a, space: eu }
-            exp_annotations: { summary: "The last backup of a failed (space eu)", runbook: docs/alerts/backup-failed.md }
+            exp_annotations: { summary: "The last backup or the archive of a failed (space eu)", runbook: docs/alerts/backup-failed.md }
       - alertname: TomboloServerErrors
         eval_time: 10m
         exp_alerts:

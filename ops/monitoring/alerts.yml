@@ -267,11 +267,13 @@ groups:
 
       - alert: TomboloBackupFailed
         expr: |
-          tombolo_backup_last_failure_time_seconds
-          unless tombolo_backup_last_success_time_seconds > tombolo_backup_last_failure_time_seconds
+          (tombolo_backup_last_failure_time_seconds
+            unless tombolo_backup_last_success_time_seconds > tombolo_backup_last_failure_time_seconds)
+          or tombolo_backup_archive_stalled == 1
+          or time() - tombolo_backup_archive_last_gap_time_seconds < 3600
         labels: { severity: warning }
         annotations:
-          summary: "The last backup of {{ $labels.instance }} failed{{ with $labels.space }} (space {{ . }}){{ end }}"
+          summary: "The last backup or the archive of {{ $labels.instance }} failed{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/backup-failed.md
 
       - alert: TomboloBackupOverdue
