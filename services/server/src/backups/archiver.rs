@@ -25,7 +25,7 @@ use tombolo_region::{CompletedBackup, Region, RegionBackupError};
 use tombolo_settings::Backup;
 
 use self::open_archive::{ArchivePhase, ArchiveProgress, OpenArchive};
-use self::range::{BackupRange, FolderPieces};
+use self::range::{BackupRange, PieceSizes};
 use super::series::ScheduledBackup;
 use super::{Bucket, RetryTime};
 
@@ -244,9 +244,9 @@ impl Archiver {
         for backup in backups.into_iter().filter(|backup| backup.is_readable) {
             let pieces = match bucket {
                 Some(bucket) => {
-                    FolderPieces::of_listing(&bucket.list(&backup.folder, RetryTime::Brief)?.files)
+                    PieceSizes::of_listing(&bucket.list(&backup.folder, RetryTime::Brief)?.files)
                 }
-                None => FolderPieces::read(&self.directory.join(&backup.folder))?,
+                None => PieceSizes::read(&self.directory.join(&backup.folder))?,
             };
             let until_ms = pieces.chain().last().map_or(0, |last| last.closed_ms);
             let range =

@@ -15,7 +15,7 @@ use tombolo_storage::disk::{Disk, DiskOpenError, RealDisk};
 use tombolo_storage::journal::JournalPosition;
 
 use super::lock;
-use super::range::FolderPieces;
+use super::range::PieceSizes;
 use super::upload::UploadedPieces;
 
 /// The time for which the last holder of the lease may keep the folder locked. A frozen one never releases it.
@@ -192,7 +192,7 @@ impl OpenArchive {
     /// Returns `None` for a backup that was taken while the archive was off.
     fn resume(&self, disk: &Arc<dyn Disk>) -> Result<Option<Archive>, ArchiveError> {
         let archive = Archive::resume(Arc::clone(disk))?;
-        let found = FolderPieces::read(&self.path)?;
+        let found = PieceSizes::read(&self.path)?;
         let mut progress = self.progress();
         match &archive {
             Some(archive) if progress.is_live() => {

@@ -10,9 +10,9 @@ use tombolo_storage::backup::archive::PieceName;
 
 /// The pieces in one folder, each with its length in bytes.
 #[derive(Debug, Default)]
-pub(super) struct FolderPieces(pub(super) BTreeMap<PieceName, u64>);
+pub(super) struct PieceSizes(pub(super) BTreeMap<PieceName, u64>);
 
-impl FolderPieces {
+impl PieceSizes {
     pub(super) fn of_listing(files: &BTreeMap<String, u64>) -> Self {
         Self(
             files

@@ -11,7 +11,7 @@ use tombolo_storage::backup::archive::PieceName;
 
 use super::lock;
 use super::open_archive::{ArchivePhase, OpenArchive};
-use super::range::FolderPieces;
+use super::range::PieceSizes;
 use crate::backups::{Bucket, RetryTime};
 
 /// The pieces of one archive that the bucket has.
@@ -75,7 +75,7 @@ impl OpenArchive {
             self.abandon("the backup has disappeared from the bucket".to_owned());
             return Ok(None);
         }
-        let listed = FolderPieces::of_listing(&files);
+        let listed = PieceSizes::of_listing(&files);
         let chain = listed.chain();
         let (empty, with_frames): (Vec<PieceName>, Vec<PieceName>) =
             listed.0.into_keys().partition(|name| name.is_empty());
