@@ -4,8 +4,10 @@ use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use tombolo_causality::RegionId;
 use tombolo_files::{NamedFileError, TextPosition};
 use tombolo_region::{ForkRecoveryError, RegionRestoreError};
+use tombolo_replication::space::SpaceName;
 use tombolo_server::unshipped::UnshippedError;
 use tombolo_settings::SettingsError;
 use tombolo_storage::backup::RestoreError;
@@ -119,6 +121,30 @@ pub(crate) enum CliError {
         changes.join("; ")
     )]
     OldPlacement { from: PathBuf, region: String, taken_at: String, changes: Vec<String> },
+    #[error(
+        "no backup in {} covers {time}; with backup.archive_interval_s, each covers the time until the next. \
+         These times can be restored:{ranges}",
+        location.display()
+    )]
+    TimeNotCovered {
+        location: PathBuf,
+        time: String,
+        /// The ranges, each after a line break.
+        ranges: String,
+        /// True if all backups are later.
+        is_too_early: bool,
+    },
+    #[error(
+        "cluster {cluster} has other members ({}), which would send the later changes back; restore with --foreign \
+         and a --config that has a new cluster.id, or restore one table with --table",
+        members.join(", ")
+    )]
+    NeedsNewCluster { cluster: String, members: Vec<String> },
+    #[error(
+        "{region} has left the space {space} since that time, so nothing was restored; restore in one of the space's \
+         regions, or pass --old-placement to undo the change"
+    )]
+    LeftSpace { region: RegionId, space: SpaceName },
     /// A server of an import answered with an error.
     #[error("{url} refused {what}: {error}")]
     RedisRefused { url: String, what: String, error: String },
@@ -160,6 +186,17 @@ pub(crate) enum CliError {
         "the text {key:?} exceeds the region's memory bound; export with --whole, or raise region.memory_bytes_max"
     )]
     TextExceedsMemory { key: String },
+    #[error(
+        "{} is from before {region} last joined the space {space}, so its members would refuse it; {region} gets \
+         their data without a backup. If all copies are lost, pass --old-placement",
+        from.display()
+    )]
+    BeforeJoin { from: PathBuf, region: RegionId, space: SpaceName },
+    #[error("the spaces named above have no backup; the other backups are complete")]
+    PartialBackup {
+        /// The largest exit code of the failures.
+        code: u8,
+    },
     /// Backups cannot be listed or read.
     #[error(transparent)]
     Repository(anyhow::Error),
@@ -263,6 +300,7 @@ impl CliError {
             | Self::NoManifest { .. }
             | Self::NoRegionData { .. }
             | Self::NoBackups { .. }
+            | Self::TimeNotCovered { .. }
             | Self::SpaceDropped { .. }
             | Self::TableNotInBackup { .. } => 3,
             // The rest of a bounded counter is in regions that do not answer, so a later call may succeed.
@@ -273,8 +311,11 @@ impl CliError {
             | Self::WouldLeaveOut
             | Self::OlderBackup { .. }
             | Self::OldPlacement { .. }
+            | Self::NeedsNewCluster { .. }
+            | Self::LeftSpace { .. }
             | Self::RedisRefused { .. }
             | Self::TableExists { .. }
+            | Self::BeforeJoin { .. }
             | Self::SpaceExists { .. }
             | Self::UnsafeChanges { .. }
             | Self::FolderExists { .. }
@@ -303,6 +344,7 @@ impl CliError {
                 _ => 4,
             },
             Self::PartialLoad { code, .. }
+            | Self::PartialBackup { code }
             | Self::PartialDryRun { code, .. }
             | Self::Stopped { code, .. }
             | Self::NotMovedBack { code }

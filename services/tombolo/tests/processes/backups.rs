@@ -1,5 +1,6 @@
 //! Tests online backups and restores.
 
+mod all;
 pub(crate) mod archiver;
 mod buckets;
 mod faults;
@@ -7,6 +8,7 @@ mod faulty_bucket;
 mod s3;
 mod schedule;
 mod table;
+pub(crate) mod until;
 
 use std::collections::BTreeMap;
 use std::fs;

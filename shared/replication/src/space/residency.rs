@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use tombolo_causality::RegionId;
 
-use super::{CopyState, Outside, Space, SpaceId, SpaceName, Spaces};
+use super::{CopyState, Outside, Space, SpaceCopy, SpaceId, SpaceName, Spaces};
 
 /// The part of the list of spaces that concerns a backup of one space.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,6 +82,19 @@ impl Residency {
         self.spaces.iter().chain(&newer.spaces).filter(differs).map(|space| space.name).collect()
     }
 
+    /// Returns true if the region of `copy` has certainly begun to join the space after this backup of it.
+    ///
+    /// A member that was still joining at the time may have finished that same join.
+    pub fn precedes_join(&self, copy: SpaceCopy) -> bool {
+        let was_joining = self.spaces.iter().any(|space| space.joining.contains(&copy.region));
+        let has_joined = match copy.state {
+            CopyState::Joining => true,
+            CopyState::Member => !was_joining,
+            _ => false,
+        };
+        has_joined && copy.since > self.version && !self.spaces.is_empty()
+    }
+
     /// Returns the space of this name.
     pub fn named(&self, name: SpaceName) -> Option<&SpaceResidency> {
         self.spaces.iter().find(|space| space.name == name)
@@ -119,7 +132,6 @@ impl SpaceResidency {
 mod tests {
     use super::CopyState::{Erased, Erasing, Joining, Leaving, Lost, Member};
     use super::*;
-    use crate::space::SpaceCopy;
 
     fn region(name: &str) -> RegionId {
         RegionId::new(name).unwrap()
@@ -172,6 +184,17 @@ mod tests {
         assert!(of_space(Member, 1).outdates(Some(&old), region("a")));
         assert!(of_space(Leaving, 0).outdates(Some(&old), region("a")));
         assert!(!of_space(Leaving, 0).outdates(Some(&old), region("b")));
+    }
+
+    #[test]
+    fn a_backup_precedes_a_join_only_if_the_copy_has_begun_again() {
+        let precedes = |backed_up, state, since| {
+            of_space(backed_up, 0).precedes_join(SpaceCopy { region: region("b"), state, since })
+        };
+        assert!(precedes(Member, Member, 5) && precedes(Leaving, Joining, 4));
+        assert!(precedes(Erased, Member, 3) && precedes(Joining, Joining, 5));
+        assert!(!precedes(Member, Member, 1) && !precedes(Joining, Member, 2));
+        assert!(!precedes(Member, Leaving, 2));
     }
 
     #[test]

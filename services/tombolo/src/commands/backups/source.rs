@@ -11,10 +11,20 @@ use tombolo_server::backups::{
 use tombolo_settings::S3Url;
 use tombolo_settings::Settings;
 use tombolo_storage::backup::BackupManifest;
+use tombolo_storage::backup::archive::PieceName;
 
 use crate::commands::export::temporary;
 use crate::failure::CliError;
 use crate::output::{plain, print_note, progress};
+
+pub(super) fn is_url(location: &Path) -> bool {
+    location.to_str().is_some_and(|text| text.contains("://"))
+}
+
+/// Returns true for a directory that does not exist. A bucket lists such a folder as empty.
+pub(super) fn is_missing(location: &Path) -> bool {
+    !is_url(location) && matches!(location.try_exists(), Ok(false))
+}
 
 /// Opens the bucket, if `location` is a URL.
 fn bucket(
@@ -22,7 +32,7 @@ fn bucket(
     settings: Option<&Settings>,
     report_wait: impl Fn(&str) + 'static,
 ) -> Result<Option<Bucket>, CliError> {
-    let Some(url) = location.to_str().filter(|text| text.contains("://")) else { return Ok(None) };
+    let Some(url) = location.to_str().filter(|_| is_url(location)) else { return Ok(None) };
     let url = url
         .parse::<S3Url>()
         .map_err(|error| CliError::Usage { detail: format!("invalid URL: {error}") })?;
@@ -44,11 +54,19 @@ pub(super) fn note_skipped(folder: &str, fault: &BackupFault) {
     print_note(&plain(&format!("warning: skipping {folder}: {fault}")));
 }
 
+/// A readable backup in a listing.
+pub(super) struct ListedBackup {
+    pub(super) path: PathBuf,
+    pub(super) manifest: BackupManifest,
+    /// The latest time that it restores, if it has an archive.
+    pub(super) until_ms: Option<u64>,
+}
+
 /// Lists the readable backups directly below `location`, oldest first.
 pub(super) fn list(
     location: &Path,
     settings: Option<&Settings>,
-) -> Result<Vec<(PathBuf, BackupManifest)>, CliError> {
+) -> Result<Vec<ListedBackup>, CliError> {
     let repository = repository(location, settings)?;
     let read = |folder: &str| {
         let manifest = repository.manifest(folder, RetryTime::Brief)?;
@@ -62,7 +80,11 @@ pub(super) fn list(
     let mut backups = Vec::new();
     for folder in repository.folders(RetryTime::Brief).map_err(CliError::Repository)? {
         match read(&folder) {
-            Ok(manifest) => backups.push((location.join(folder), manifest)),
+            Ok(manifest) => {
+                let chain = archive(&*repository, &folder)?;
+                let until_ms = (!chain.is_empty()).then(|| manifest.until_ms(&chain));
+                backups.push(ListedBackup { path: location.join(folder), manifest, until_ms });
+            }
             Err(BackupFault::Unfinished) => {}
             Err(fault) => {
                 repository.rule_out_outage(&fault).map_err(CliError::Repository)?;
@@ -70,8 +92,21 @@ pub(super) fn list(
             }
         }
     }
-    backups.sort_by_key(|(_, manifest)| manifest.taken_at_ms);
+    backups.sort_by_key(|backup| backup.manifest.taken_at_ms);
     Ok(backups)
+}
+
+/// Returns the pieces that form a backup's archive. One that cannot be listed causes a warning.
+fn archive(repository: &dyn Repository, folder: &str) -> Result<Vec<PieceName>, CliError> {
+    match repository.pieces(folder, RetryTime::Brief) {
+        Ok(sizes) => Ok(PieceName::chain(sizes.into_keys())),
+        Err(BackupFault::Unfinished) => Ok(Vec::new()),
+        Err(fault) => {
+            repository.rule_out_outage(&fault).map_err(CliError::Repository)?;
+            print_note(&plain(&format!("warning: the archive of {folder} is unknown: {fault}")));
+            Ok(Vec::new())
+        }
+    }
 }
 
 /// Copies the backup at `location` to a temporary directory, unless it is on this machine.
