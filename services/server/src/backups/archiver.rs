@@ -25,9 +25,9 @@ use tombolo_region::{CompletedBackup, Region, RegionBackupError};
 use tombolo_settings::Backup;
 
 use self::open_archive::{ArchivePhase, ArchiveProgress, OpenArchive};
-use self::range::{BackupRange, PieceSizes};
-use super::series::ScheduledBackup;
-use super::{Bucket, RetryTime};
+use self::range::BackupRange;
+use super::series::{BackupSeries, ScheduledBackup};
+use super::{Bucket, Repository, RetryTime};
 
 /// The least time between the backups for two gaps. It grows fourfold with each further gap.
 const FIRST_GAP_PAUSE: Duration = Duration::from_secs(5);
@@ -234,23 +234,18 @@ impl Archiver {
         !lock(&self.state).has_all_ranges
     }
 
-    /// Lists the pieces of `backups` in the bucket, or without one in the directory. Blocks.
+    /// Lists the pieces of all backups of `series`. Blocks.
     pub(super) fn read_ranges(
         &self,
-        backups: Vec<ScheduledBackup>,
-        bucket: Option<&Bucket>,
+        series: &BackupSeries,
+        repository: &dyn Repository,
     ) -> anyhow::Result<()> {
         let mut ranges = BTreeMap::new();
-        for backup in backups.into_iter().filter(|backup| backup.is_readable) {
-            let pieces = match bucket {
-                Some(bucket) => {
-                    PieceSizes::of_listing(&bucket.list(&backup.folder, RetryTime::Brief)?.files)
-                }
-                None => PieceSizes::read(&self.directory.join(&backup.folder))?,
-            };
-            let until_ms = pieces.chain().last().map_or(0, |last| last.closed_ms);
+        for backup in series.sweep(repository)?.into_iter().filter(|backup| backup.is_readable) {
+            let pieces = repository.pieces(&backup.folder, RetryTime::Brief)?;
+            let until_ms = range::chain(&pieces).last().map_or(0, |last| last.closed_ms);
             let range =
-                BackupRange { from_ms: backup.taken_at_ms, until_ms, bytes: pieces.bytes() };
+                BackupRange { from_ms: backup.taken_at_ms, until_ms, bytes: range::bytes(&pieces) };
             ranges.insert(backup.folder, range);
         }
         let mut state = lock(&self.state);

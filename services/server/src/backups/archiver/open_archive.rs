@@ -14,9 +14,9 @@ use tombolo_storage::backup::archive::{Archive, ArchiveError, ArchiveGap, PieceN
 use tombolo_storage::disk::{Disk, DiskOpenError, RealDisk};
 use tombolo_storage::journal::JournalPosition;
 
-use super::lock;
-use super::range::PieceSizes;
 use super::upload::UploadedPieces;
+use super::{lock, range};
+use crate::backups::pieces::list_directory;
 
 /// The time for which the last holder of the lease may keep the folder locked. A frozen one never releases it.
 const LOCK_WAIT: Duration = Duration::from_secs(30);
@@ -192,16 +192,16 @@ impl OpenArchive {
     /// Returns `None` for a backup that was taken while the archive was off.
     fn resume(&self, disk: &Arc<dyn Disk>) -> Result<Option<Archive>, ArchiveError> {
         let archive = Archive::resume(Arc::clone(disk))?;
-        let found = PieceSizes::read(&self.path)?;
+        let found = list_directory(&self.path)?;
         let mut progress = self.progress();
         match &archive {
             Some(archive) if progress.is_live() => {
-                progress.pieces = found.chain();
-                progress.bytes = found.bytes();
+                progress.pieces = range::chain(&found);
+                progress.bytes = range::bytes(&found);
                 progress.journal_end = Some(archive.journal_end());
             }
             Some(_) => {}
-            None if found.0.is_empty() && progress.pieces.is_empty() => progress.end(None),
+            None if found.is_empty() && progress.pieces.is_empty() => progress.end(None),
             None => return Err(ArchiveGap::Damaged.into()),
         }
         Ok(archive)

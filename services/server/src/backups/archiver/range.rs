@@ -1,48 +1,19 @@
 //! Each backup restores the times from its own to the end of its archive. Ranges that touch form one.
 
-use std::collections::BTreeMap;
-use std::fs;
-use std::io;
 use std::ops::RangeInclusive;
-use std::path::Path;
 
 use tombolo_storage::backup::archive::PieceName;
 
-/// The pieces in one folder, each with its length in bytes.
-#[derive(Debug, Default)]
-pub(super) struct PieceSizes(pub(super) BTreeMap<PieceName, u64>);
+use crate::backups::pieces::PieceSizes;
 
-impl PieceSizes {
-    pub(super) fn of_listing(files: &BTreeMap<String, u64>) -> Self {
-        Self(
-            files
-                .iter()
-                .filter_map(|(file, bytes)| Some((PieceName::parse(file)?, *bytes)))
-                .collect(),
-        )
-    }
+/// Returns the pieces that form the archive.
+pub(super) fn chain(pieces: &PieceSizes) -> Vec<PieceName> {
+    PieceName::chain(pieces.keys().copied())
+}
 
-    pub(super) fn read(folder: &Path) -> io::Result<Self> {
-        let mut pieces = BTreeMap::new();
-        for entry in fs::read_dir(folder)? {
-            let entry = entry?;
-            let Some(name) = entry.file_name().to_str().and_then(PieceName::parse) else {
-                continue;
-            };
-            // An empty piece may be replaced at any time.
-            pieces.insert(name, if name.is_empty() { 0 } else { entry.metadata()?.len() });
-        }
-        Ok(Self(pieces))
-    }
-
-    pub(super) fn chain(&self) -> Vec<PieceName> {
-        PieceName::chain(self.0.keys().copied())
-    }
-
-    /// Returns the size of the pieces with frames.
-    pub(super) fn bytes(&self) -> u64 {
-        self.0.iter().filter(|(name, _)| !name.is_empty()).map(|(_, bytes)| bytes).sum()
-    }
+/// Returns the size of the pieces with frames.
+pub(super) fn bytes(pieces: &PieceSizes) -> u64 {
+    pieces.iter().filter(|(name, _)| !name.is_empty()).map(|(_, bytes)| bytes).sum()
 }
 
 /// The times that one backup restores, in ms since 1970, and the size of its archive.

@@ -11,7 +11,6 @@ use tombolo_storage::backup::archive::PieceName;
 
 use super::lock;
 use super::open_archive::{ArchivePhase, OpenArchive};
-use super::range::PieceSizes;
 use crate::backups::{Bucket, RetryTime};
 
 /// The pieces of one archive that the bucket has.
@@ -75,10 +74,10 @@ impl OpenArchive {
             self.abandon("the backup has disappeared from the bucket".to_owned());
             return Ok(None);
         }
-        let listed = PieceSizes::of_listing(&files);
-        let chain = listed.chain();
+        let listed: Vec<_> = files.keys().filter_map(|file| PieceName::parse(file)).collect();
+        let chain = PieceName::chain(listed.iter().copied());
         let (empty, with_frames): (Vec<PieceName>, Vec<PieceName>) =
-            listed.0.into_keys().partition(|name| name.is_empty());
+            listed.into_iter().partition(|name| name.is_empty());
         let mut progress = self.progress();
         progress.uploaded_ms = Some(chain.last().map_or(0, |last| last.closed_ms));
         let foreign = with_frames.iter().find(|name| progress.pieces.binary_search(name).is_err());

@@ -48,10 +48,10 @@ impl Schedule {
         let read = self.in_background(move |schedule| {
             let Self { settings, directory, series, archiver, .. } = schedule;
             let Some(url) = &settings.s3_url else {
-                return archiver.read_ranges(series.sweep(&LocalRepository(directory))?, None);
+                return archiver.read_ranges(series, &LocalRepository(directory));
             };
             let bucket = Bucket::open(url, settings, log_wait)?.until(stop);
-            archiver.read_ranges(series.sweep(&bucket)?, Some(&bucket))
+            archiver.read_ranges(series, &bucket)
         });
         if let Err(error) = read.await {
             tracing::warn!(
