@@ -1,6 +1,7 @@
 //! Tests online backups and restores.
 
 mod all;
+pub(crate) mod archiver;
 mod buckets;
 mod faults;
 mod faulty_bucket;

@@ -1,0 +1,55 @@
+//! Each backup restores the times from its own to the end of its archive. Ranges that touch form one.
+
+use std::ops::RangeInclusive;
+
+use tombolo_storage::backup::archive::PieceName;
+
+use crate::backups::pieces::PieceSizes;
+
+/// Returns the pieces that form the archive.
+pub(super) fn chain(pieces: &PieceSizes) -> Vec<PieceName> {
+    PieceName::chain(pieces.keys().copied())
+}
+
+/// Returns the size of the pieces with frames.
+pub(super) fn bytes(pieces: &PieceSizes) -> u64 {
+    pieces.iter().filter(|(name, _)| !name.is_empty()).map(|(_, bytes)| bytes).sum()
+}
+
+/// The times that one backup restores, in ms since 1970, and the size of its archive.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct BackupRange {
+    pub(super) from_ms: u64,
+    pub(super) until_ms: u64,
+    pub(super) bytes: u64,
+}
+
+/// Returns the latest range without a gap.
+pub(super) fn latest(ranges: impl Iterator<Item = BackupRange>) -> Option<RangeInclusive<u64>> {
+    let mut ranges: Vec<_> = ranges.map(|it| it.from_ms..=it.until_ms.max(it.from_ms)).collect();
+    ranges.sort_unstable_by_key(|range| *range.start());
+    ranges.into_iter().reduce(|earlier, later| {
+        if later.start() <= earlier.end() {
+            *earlier.start()..=*earlier.end().max(later.end())
+        } else {
+            later
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn joined(times: &[(u64, u64)]) -> Option<RangeInclusive<u64>> {
+        latest(times.iter().map(|&(from_ms, until_ms)| BackupRange { from_ms, until_ms, bytes: 0 }))
+    }
+
+    #[test]
+    fn the_latest_range_begins_after_the_last_gap() {
+        assert_eq!(joined(&[]), None);
+        assert_eq!(joined(&[(5, 0)]), Some(5..=5));
+        assert_eq!(joined(&[(20, 25), (1, 9), (10, 20)]), Some(10..=25));
+        assert_eq!(joined(&[(1, 30), (10, 20)]), Some(1..=30));
+    }
+}
