@@ -66,7 +66,11 @@ mod tests {
     fn a_copy_is_local_until_it_is_erased() {
         let list = SpaceList { region: Some("a".to_owned()), spaces: Vec::new() };
         let is_local = |role: &str, region: &str, state: &str| {
-            let copies = vec![CopyBody { region: region.to_owned(), state: state.to_owned() }];
+            let copies = vec![CopyBody {
+                region: region.to_owned(),
+                state: state.to_owned(),
+                backups: None,
+            }];
             let mut space = SpaceBody { copies, ..SpaceBody::default() };
             space.here.role = role.to_owned();
             list.is_local(&space)
