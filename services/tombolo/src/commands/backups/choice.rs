@@ -53,7 +53,14 @@ pub(super) fn choose(arguments: &Restore, wanted: Wanted<'_>) -> Result<ChosenBa
     let Wanted { from, settings, .. } = wanted;
     let fetch = |location: &Path| {
         let copy = source::download(location, settings)?;
-        let backup = ChosenBackup::verify(location, copy, &copy::destination(arguments, settings))?;
+        let to = copy::destination(arguments, settings);
+        // A table has its own checks, and --all accepts a target that it has restored before.
+        if arguments.table.is_none() && !arguments.all {
+            let directory = copy.as_ref().map_or(location, TempDir::path);
+            copy::check_target(directory, arguments, settings)
+                .map_err(|error| copy::failure(location, &to, error))?;
+        }
+        let backup = ChosenBackup::verify(location, copy, &to)?;
         placement::check(location, backup.directory(), arguments, settings)?;
         Ok(backup)
     };

@@ -10,7 +10,7 @@ use tombolo_postgres::Postgres;
 use tombolo_region::{ForeignBackup, RegionRestoreError, StartError, restore_to_database};
 use tombolo_replication::space::SpaceId;
 use tombolo_settings::Settings;
-use tombolo_storage::backup::{BackupManifest, RestoreError};
+use tombolo_storage::backup::{BackupManifest, RestoreError, check_vacant};
 use tombolo_storage::{Identity, StorageError};
 
 use super::choice::ChosenBackup;
@@ -41,6 +41,27 @@ pub(super) fn failure(from: &Path, to: &Path, cause: impl Into<RegionRestoreErro
     CliError::Restore { from: from.to_owned(), to: to.to_owned(), source: Box::new(cause.into()) }
 }
 
+/// Returns true if the restore writes to the database of `settings`.
+fn is_to_database(arguments: &Restore, settings: &Settings) -> bool {
+    arguments.to.is_none() && settings.storage.url.is_some()
+}
+
+/// Refuses a foreign backup and a directory in use. Reads only the manifest in `from`.
+pub(super) fn check_target(
+    from: &Path,
+    arguments: &Restore,
+    settings: Option<&Settings>,
+) -> Result<(), RestoreError> {
+    let manifest = BackupManifest::read(from)?;
+    if let Some(settings) = settings.filter(|_| !arguments.foreign) {
+        manifest.check_owner(settings.cluster.id.as_str(), settings.region.name)?;
+    }
+    if settings.is_some_and(|settings| is_to_database(arguments, settings)) {
+        return Ok(());
+    }
+    check_vacant(&destination(arguments, settings))
+}
+
 /// Restores `backup`. In another cluster, the list of spaces keeps only `spaces`.
 pub(super) fn restore<'a>(
     backup: &'a ChosenBackup,
@@ -53,7 +74,7 @@ pub(super) fn restore<'a>(
     let from = backup.directory();
     let destination = destination(arguments, settings);
     let restored = with_spinner("restoring", || match settings {
-        Some(settings) if arguments.to.is_none() && settings.storage.url.is_some() => {
+        Some(settings) if is_to_database(arguments, settings) => {
             restore_database(from, settings, foreign)
         }
         _ => tombolo_region::restore(from, &destination, settings, foreign),

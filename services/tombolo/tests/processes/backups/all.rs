@@ -83,6 +83,17 @@ fn all_spaces_are_checked_first_and_an_unfinished_restore_can_be_repeated() {
 }
 
 #[test]
+fn a_directory_in_use_is_refused_before_the_backup_is_verified() {
+    let root = tempfile::tempdir().unwrap();
+    let cluster = alone(root.path());
+    let a = cluster.at("a");
+    let monday = root.path().join("monday");
+    back_up_all(a, &monday).expect(0);
+    fs::write(monday.join("state.redb"), "damaged").unwrap();
+    assert!(restore(a, &monday, &[]).expect(4).errors.contains("is not empty"));
+}
+
+#[test]
 fn in_another_cluster_each_space_begins_alone_or_is_named() {
     let (mut cluster, root) = cluster_with_backups();
     let [eu, _] = create("eu", [cluster.at("a"), cluster.at("b")]);
