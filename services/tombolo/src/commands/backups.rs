@@ -60,7 +60,9 @@ pub(super) fn restore(cx: &mut CommandContext<'_>, arguments: &Restore) -> Resul
             list.check_join(StoredSpaces::read(&region)?.catalog.spaces())?;
         }
         let restored = copy::restore(&backup, arguments, settings, &[])?;
-        spaces::note_unrestored(&backup, &restored.identity);
+        if cx.options.space.is_none() {
+            spaces::note_unrestored(&backup, &restored.identity);
+        }
         restored.print(cx)?;
     }
     backup.shortfall.map_or(Ok(()), Err)

@@ -25,7 +25,7 @@ pub(crate) fn back_up(cx: &mut CommandContext<'_>, arguments: &Backup) -> Result
     }
     let reply = write(cx, None, &arguments.path)?;
     let backup: BackupBody = reply.read()?;
-    if !backup.omitted_spaces.is_empty() {
+    if cx.options.space.is_none() && !backup.omitted_spaces.is_empty() {
         print_note(&plain(&format!(
             "warning: this backup holds only the space default, and not {}; pass --all, in a region of each",
             backup.omitted_spaces.join(", ")

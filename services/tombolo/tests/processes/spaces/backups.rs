@@ -86,6 +86,20 @@ fn a_moved_table_leaves_the_old_files_with_a_rebuild() {
 }
 
 #[test]
+fn a_command_for_default_alone_names_no_other_space() {
+    let folder = tempfile::tempdir().unwrap();
+    let backups = folder.path();
+    let cluster = start(backups);
+    let a = cluster.at("a");
+    create("eu", [a]);
+    await_schedules(a);
+    for line in ["backup BACKUPS/monday", "restore --from BACKUPS/monday --to BACKUPS/restored"] {
+        let done = run(a, backups, 0, &format!("{line} --space default"));
+        assert!(!done.errors.contains("only the space default"), "{done:?}");
+    }
+}
+
+#[test]
 fn a_lost_space_comes_back_in_a_database_of_its_own_and_is_dropped_there() {
     let folder = tempfile::tempdir().unwrap();
     let backups = folder.path();
