@@ -1,7 +1,7 @@
 //! A restore refuses a backup if another one in its folder shows that a space's regions have changed since.
 //!
 //! The restored list of spaces would send data back to a region that has left. The check sees only that folder, and
-//! asks no region, because all of them may be lost.
+//! `backup.directory` if the folder lies below it. It asks no region, because all of them may be lost.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -37,11 +37,29 @@ pub(super) fn check(
         return Ok(());
     }
     let Some((parent, folder)) = split(from)? else { return Ok(()) };
-    let repository = source::repository(&parent, settings)?;
-    let placements = match read_placements(&*repository, &manifest, &note_unknown) {
+    check_in(&parent, Some(&folder), from, local, &manifest, settings)?;
+    // A backup may be named `2030/monday`, while the schedule writes the newer lists to the top.
+    let top = settings.and_then(|settings| settings.backup.directory.path()?.canonicalize().ok());
+    match top.filter(|top| parent != *top && parent.starts_with(top)) {
+        Some(top) => check_in(&top, None, from, local, &manifest, settings),
+        None => Ok(()),
+    }
+}
+
+/// Compares the backup with those in `parent`. If it is one of them, `folder` is its name.
+fn check_in(
+    parent: &Path,
+    folder: Option<&str>,
+    from: &Path,
+    local: &Path,
+    manifest: &BackupManifest,
+    settings: Option<&Settings>,
+) -> Result<(), CliError> {
+    let repository = source::repository(parent, settings)?;
+    let placements = match read_placements(&*repository, manifest, &note_unknown) {
         Ok(placements) => placements,
         Err(BackupFault::Unreadable { cause }) => {
-            if stored(local, &manifest)?.is_none_or(|own| !own.residency.spaces.is_empty()) {
+            if stored(local, manifest)?.is_none_or(|own| !own.residency.spaces.is_empty()) {
                 print_note(&plain(&format!(
                     "warning: cannot look for a newer list of spaces: {cause}; \
                      check `tombolo spaces` after the start"
@@ -55,10 +73,10 @@ pub(super) fn check(
             return Err(CliError::Repository(anyhow!("{outage}; {advice}")));
         }
     };
-    let own = match placements.get(&folder) {
+    let own = match folder.and_then(|folder| placements.get(folder)) {
         Some(own) => Some(own.clone()),
         None if placements.is_empty() => None,
-        None => stored(local, &manifest)?,
+        None => stored(local, manifest)?,
     };
     let others: Vec<_> = placements.into_values().collect();
     match own.as_ref().and_then(|own| Some((own, own.successor(&others)?))) {

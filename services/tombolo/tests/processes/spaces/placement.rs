@@ -142,6 +142,23 @@ fn a_region_that_has_left_gets_nothing_back() {
 }
 
 #[test]
+fn a_backup_in_a_subfolder_is_compared_with_the_scheduled_ones() {
+    let folder = tempfile::tempdir().unwrap();
+    let backups = folder.path();
+    let mut cluster = LocalCluster::start_alone(&|settings| schedule(settings, backups));
+    let a = cluster.at("a");
+    eventually("it has a backup", || a.describe()["last_backup_at"].is_string());
+    let monday = backups.join("2030/monday");
+    run(a, 0, &format!("backup {}", monday.display()));
+    change(&cluster, "spaces create eu --regions a");
+
+    cluster.at_mut("a").kill_and_wipe();
+    let restore = format!("restore --from {} --config CONFIG", monday.display());
+    let refused = run(cluster.at("a"), 4, &restore);
+    assert!(refused.errors.contains("space eu was absent, and is now in a"), "{refused:?}");
+}
+
+#[test]
 fn a_dropped_space_stays_dropped() {
     let (mut cluster, folder) = start();
     change(&cluster, "spaces create eu --regions a,b");
