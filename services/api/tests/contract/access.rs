@@ -37,10 +37,10 @@ impl Secured {
     }
 
     async fn start_with(set: impl FnOnce(&mut Settings)) -> Self {
-        let running = Running::start_with(|settings| {
+        let running = Box::pin(Running::start_with(|settings| {
             settings.security.tokens = true;
             set(settings);
-        })
+        }))
         .await;
         let name = "root".to_owned();
         let limits = RequestLimits::default();
