@@ -1,5 +1,8 @@
 //! The schedule knows the backups. So it tells the archiver where to go on, and records the gaps that it answers.
 
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
 use tombolo_region::Region;
 use tombolo_storage::with_causes;
 
@@ -7,6 +10,18 @@ use super::{Schedule, log_wait};
 use crate::backups::client::StopSignal;
 use crate::backups::series::ScheduledBackup;
 use crate::backups::{Bucket, LocalRepository};
+
+/// The time for which the first piece after a start waits for the other members. One of them may be down.
+const CLOCKS_WAIT: Duration = Duration::from_secs(3);
+const CLOCKS_POLL: Duration = Duration::from_millis(20);
+
+/// Waits briefly until all members have answered. Before that, no majority can outvote a wrong clock.
+async fn await_clocks(region: &Region) {
+    let deadline = Instant::now() + CLOCKS_WAIT;
+    while region.peers().complete_until_ms() == 0 && Instant::now() < deadline {
+        sleep(CLOCKS_POLL).await;
+    }
+}
 
 impl Schedule {
     /// Archives the changes up to a stop. It takes at most a few seconds, and [`Self::run`] must still be running.
@@ -21,6 +36,7 @@ impl Schedule {
         backups: &[ScheduledBackup],
     ) -> anyhow::Result<()> {
         if self.archiver.awaits_resume() {
+            await_clocks(region).await;
             let all = backups.to_vec();
             let find = move |schedule: &Self| {
                 Ok(all.into_iter().rfind(|it| schedule.is_finished(&it.folder)))
