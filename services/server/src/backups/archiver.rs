@@ -31,8 +31,9 @@ use super::{Bucket, Repository, RetryTime};
 
 /// The least time between the backups for two gaps. It grows fourfold with each further gap.
 const FIRST_GAP_PAUSE: Duration = Duration::from_secs(5);
-/// The longest such time. If no gap comes for as long again, the next one counts as the first.
-const LONGEST_GAP_PAUSE: Duration = Duration::from_hours(1);
+/// The longest such time. The schedule never pauses for longer. If no gap comes for as long again, the next one counts
+/// as the first.
+const LONGEST_GAP_PAUSE: Duration = Duration::from_mins(15);
 
 /// The archives of one space. Without `backup.archive_interval_s` it opens none.
 #[derive(Debug)]
@@ -300,7 +301,7 @@ mod tests {
             assert!(gaps.take(at) && !gaps.take(at));
             gaps.next_backup.unwrap().1.as_secs()
         };
-        assert_eq!([now; 7].map(&mut pause_s), [5, 20, 80, 320, 1_280, 3_600, 3_600]);
+        assert_eq!([now; 7].map(&mut pause_s), [5, 20, 80, 320, 900, 900, 900]);
         assert_eq!(pause_s(now + 2 * LONGEST_GAP_PAUSE), 5);
     }
 }

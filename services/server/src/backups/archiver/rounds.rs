@@ -14,7 +14,7 @@ use tombolo_region::{ArchiveStatus, Region};
 use tombolo_settings::S3Url;
 use tombolo_storage::with_causes;
 
-use super::open_archive::OpenArchive;
+use super::open_archive::{ArchivePhase, OpenArchive};
 use super::{Archiver, ArchiverState, lock, range};
 use crate::backups::Bucket;
 use crate::backups::background::detached;
@@ -102,7 +102,8 @@ impl Archiver {
         lock(&self.state).is_writing_failed = added.is_err();
         self.hold_journal(region);
         self.review();
-        if had_live && newest.is_some_and(|newest| !newest.progress().is_live()) {
+        // The archive of a failed backup is closed instead, and must not cut short the pause before the retry.
+        if had_live && newest.is_some_and(|newest| newest.progress().phase == ArchivePhase::Ended) {
             self.ended.notify_one();
         }
         self.added.notify_one();
