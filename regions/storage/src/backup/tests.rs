@@ -306,7 +306,8 @@ fn a_second_restore_replaces_an_unfinished_one_and_keeps_the_spaces() {
     fs::write(to.path().join(restoring::MARKER), "").unwrap();
     fs::write(to.path().join(FILE), "half").unwrap();
     restore(backup.path(), to.path(), &same_region()).unwrap();
-    let restored = open(to.path()).0.overlay.views().load_full();
+    let (store, _) = open(to.path());
+    let restored = store.overlay.views().load_full();
     assert_eq!(restored.digest(None).unwrap(), (manifest.digest, manifest.items));
     assert!(copy.exists());
 }
