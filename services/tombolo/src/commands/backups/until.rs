@@ -72,12 +72,9 @@ pub(super) fn choose(
     if !ranges.is_empty() {
         advice.push(format!("The other backups can restore:{ranges}"));
     }
-    let failure = anyhow!("no readable backup covers {time}, so nothing was restored");
-    let failure = CliError::Repository(failure);
-    if advice.is_empty() {
-        return Err(failure);
-    }
-    Err(CliError::Advised { failure: Box::new(failure), advice: advice.join("\n") })
+    // A script's log needs the advice too, so it is a part of the failure.
+    advice.insert(0, format!("no readable backup covers {time}, so nothing was restored"));
+    Err(CliError::Repository(anyhow!(advice.join("\n"))))
 }
 
 fn attempt(search: &Search<'_>, base: &FoundBackup<'_>) -> Result<ChosenBackup, AttemptError> {
