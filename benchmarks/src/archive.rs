@@ -1,7 +1,7 @@
 //! The `archive` benchmark measures the archive's cost for writes, and the speed of a restore to a time.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, SystemTime};
 
@@ -55,8 +55,8 @@ impl Benchmark for Options {
 
 impl Options {
     async fn measure_writes(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        let side = async |name, interval| {
-            let cluster = start(&run.site, interval).await?;
+        let side = async |name: &'static str, interval| {
+            let cluster = start(&run.site, &run.site.folder().join(name), interval).await?;
             anyhow::Ok(ComparedCluster { name, cluster, protocol: StoreProtocol::Tombolo })
         };
         let pair = ClusterPair {
@@ -75,10 +75,8 @@ impl Options {
     }
 
     async fn measure_restore(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        let mut region = start(&run.site, ARCHIVE_INTERVAL).await?.regions.remove(0);
-        let folder = backup_folder(&region.settings);
-        // The backup precedes all writes, so the restore must replay each.
-        wait_archived(&run.site, &folder).await?;
+        let folder = run.site.folder().join("restore");
+        let mut region = start(&run.site, &folder, ARCHIVE_INTERVAL).await?.regions.remove(0);
         report::progress(&format!("writing {} changes", self.changes));
         let length = LoadLength::Requests(self.changes);
         let load = BenchLoad::put(region.api, self.items, 1, length).run().await?;
@@ -106,20 +104,26 @@ impl Options {
     }
 }
 
-/// Starts one region with the backup schedule. An `archive_interval` of zero turns the archive off.
-async fn start(site: &BenchSite, archive_interval: Duration) -> anyhow::Result<BenchCluster> {
-    BenchCluster::start(site, &REGIONS[..1], |settings| {
-        // A relative path leaves no directory, and the region then refuses to start.
-        let directory = backup_folder(settings).to_string_lossy().parse();
-        settings.backup.directory = directory.unwrap_or_default();
-        settings.backup.interval = BACKUP_INTERVAL;
-        settings.backup.archive_interval = archive_interval;
-    })
-    .await
-}
-
-fn backup_folder(settings: &Settings) -> PathBuf {
-    settings.region.data_dir.with_extension("backups")
+/// Starts one region that keeps its backups in the new `folder`. An `archive_interval` of zero turns the archive off.
+async fn start(
+    site: &BenchSite,
+    folder: &Path,
+    archive_interval: Duration,
+) -> anyhow::Result<BenchCluster> {
+    fs::create_dir(folder).context("cannot create the folder for backups")?;
+    let backup = Backup {
+        directory: folder.to_string_lossy().parse()?,
+        interval: BACKUP_INTERVAL,
+        archive_interval,
+        ..Backup::default()
+    };
+    let adjust = |settings: &mut Settings| settings.backup = backup.clone();
+    let cluster = BenchCluster::start(site, &REGIONS[..1], adjust).await?;
+    // The backup precedes all writes, so the archive gets each.
+    if !archive_interval.is_zero() {
+        wait_archived(site, folder).await?;
+    }
+    Ok(cluster)
 }
 
 fn tombolo(site: &BenchSite) -> Command {
