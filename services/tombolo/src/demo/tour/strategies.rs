@@ -175,11 +175,11 @@ pub(super) async fn cut_off_a_follower(runner: &mut Runner) -> anyhow::Result<Su
     runner.transcript.chapter("Writes during a network partition").await?;
     restore_leader(runner).await?;
     runner.transcript.say(
-        "First cut only the link between Singapore and Virginia. Replication takes a detour through Dublin.\n\
-         Forwarding to the leader does not, so Singapore's clients must send such requests to another region.",
+        "First cut only the link between Singapore and Virginia. Requests to the leader and replication both take\n\
+         a detour through Dublin, so these writes only take longer.",
     )?;
     runner.cut(Singapore, Virginia).await?;
-    runner.show(&Singapore.runs("put semi_sync b 2").expecting(NO_LEADER)).await?;
+    runner.show(&Singapore.runs("put semi_sync c 1")).await?;
     runner.show(&Singapore.runs("put multi c 1")).await?;
     runner.show(&Virginia.runs("get multi c").expecting(EventualOutput("… 1"))).await?;
 
