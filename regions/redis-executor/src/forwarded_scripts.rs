@@ -78,7 +78,7 @@ impl InvocationEncoder {
         let (prefix, script) = if let Some(number) = self.repeated.number_of(invocation, self.gate)
         {
             (vec![SAME_SCRIPT.into()], number.to_string().as_bytes().into())
-        } else if let Some(digest) = &invocation.digest
+        } else if let Some(digest) = invocation.digest.as_deref()
             && request[1].len() > SHORT_SCRIPT_BYTES
             && self.gate.allows(DIGEST_PROTOCOL_MIN)
         {
@@ -133,7 +133,7 @@ impl<'a> InvocationDecoder<'a> {
         } else {
             self.cache.insert(&digest, source);
         }
-        invocation.digest = Some(digest);
+        invocation.digest = Some(Box::new(digest));
         Some(invocation)
     }
 }

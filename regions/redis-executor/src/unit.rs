@@ -20,7 +20,8 @@ pub struct Invocation {
     /// Its name and its arguments.
     pub request: Vec<Bytes>,
     /// The digest of an `EVAL`'s source, unless the script is new to the region. It can travel in place of the source.
-    pub digest: Option<Bytes>,
+    /// It is boxed, because a transaction may queue a hundred thousand commands without one.
+    pub digest: Option<Box<Bytes>>,
 }
 
 /// Commands that are executed atomically.

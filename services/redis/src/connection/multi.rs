@@ -13,6 +13,10 @@ use super::scripts::QueuedScripts;
 
 const NOT_ALLOWED: &str = "ERR Command not allowed inside a transaction";
 
+/// The memory of a queued command beside its arguments. A larger value would refuse transactions that fit before.
+const COMMAND_BYTES: usize = 48;
+const _: () = assert!(size_of::<AdmittedRequest>() <= COMMAND_BYTES);
+
 pub(super) const DISCARDED: &str = "EXECABORT Transaction discarded because of previous errors.";
 
 #[derive(Default)]
@@ -96,7 +100,7 @@ impl Multi {
     }
 
     fn reserve(&mut self, words: &[Bytes], bytes_max: usize) -> Result<(), Reply> {
-        let bytes = self.bytes + size_of::<AdmittedRequest>() + Parser::bytes_of(words);
+        let bytes = self.bytes + COMMAND_BYTES + Parser::bytes_of(words);
         if bytes > bytes_max {
             return Err(Reply::error(format!("ERR the transaction exceeds {bytes_max} bytes")));
         }

@@ -63,7 +63,7 @@ impl RedisConnection<'_> {
         let Some(command) = Command::find(name.as_bytes()) else { return request };
         let after_script = &words[2..];
         let request = [&[name.as_bytes().into(), source], after_script].concat();
-        AdmittedRequest::Data(Invocation { command, request, digest })
+        AdmittedRequest::Data(Invocation { command, request, digest: digest.map(Box::new) })
     }
 
     fn find_script(&self, digest: &[u8]) -> Option<Bytes> {
