@@ -35,7 +35,7 @@ pub(crate) use self::restoring::is_half_restored;
 pub use self::restoring::{
     RestoreError, RestoreOptions, check_vacant, restore, restore_disk, verify,
 };
-pub use self::target::{BackupTarget, BackupTargetError, create_space_root};
+pub use self::target::{BackupTarget, BackupTargetError, create_space_root, directories_below};
 use crate::disk::Disk;
 use crate::layer::weight;
 use crate::state::{BulkRow, FILE, OpenMode, StateCheckpoint, StateDatabase};

@@ -178,6 +178,28 @@ pub fn create_space_root(root: &Path) -> io::Result<()> {
     Ok(())
 }
 
+/// Returns `root` and all directories below it, which are the places of its backups. It follows no link.
+///
+/// The schedule may prune a directory meanwhile, so a missing one is no error.
+pub fn directories_below(root: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut found = Vec::new();
+    let mut unvisited = vec![root.to_owned()];
+    while let Some(directory) = unvisited.pop() {
+        let entries = match fs::read_dir(&directory) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+            entries => entries?,
+        };
+        for entry in entries {
+            let path = entry?.path();
+            if path.is_dir() && !path.is_symlink() && !path.ends_with("lost+found") {
+                unvisited.push(path);
+            }
+        }
+        found.push(directory);
+    }
+    Ok(found)
+}
+
 /// Shortens a requested path for a message.
 fn excerpt(path: &Path) -> String {
     path.to_string_lossy().chars().take(256).collect()

@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use tombolo_settings::Settings;
 use tombolo_storage::backup::archive::FILE_PREFIX;
 use tombolo_storage::backup::{
-    BackupManifest, MANIFEST_FILE, PLACEMENT_FILE, STATE_FILE, TOKEN_FILE,
+    BackupManifest, MANIFEST_FILE, PLACEMENT_FILE, STATE_FILE, TOKEN_FILE, directories_below,
 };
 use tombolo_storage::disk::CopyOnWriteDisk;
 
@@ -18,15 +18,10 @@ use crate::backups::ScheduledName;
 
 /// Returns this region's backups of the space, with the interrupted ones.
 pub(super) fn find(settings: &Settings) -> anyhow::Result<Vec<PathBuf>> {
-    let mut backups = Vec::new();
-    let mut unvisited = Vec::from_iter(settings.backup.directory.path().map(Path::to_owned));
-    while let Some(directory) = unvisited.pop() {
-        let paths = entries(&directory)?.into_iter();
-        unvisited.extend(paths.filter(|path| path.is_dir() && !path.is_symlink()));
-        if is_own(&directory, settings) {
-            backups.push(directory);
-        }
-    }
+    let Some(root) = settings.backup.directory.path() else { return Ok(Vec::new()) };
+    let mut backups = directories_below(root)
+        .with_context(|| format!("cannot list the backups below {}", root.display()))?;
+    backups.retain(|backup| is_own(backup, settings));
     Ok(backups)
 }
 

@@ -3,15 +3,14 @@
 //! Other regions and spaces may share the directory, so a backup's manifest decides. An interrupted backup has none,
 //! and is not named.
 
-use std::path::{Path, PathBuf};
+use std::io;
 use std::time::Duration;
-use std::{fs, io};
 
 use tokio::time::timeout;
 use tombolo_bodies::spaces::SpaceBody;
 use tombolo_region::{Region, host};
 use tombolo_settings::{Settings, SpaceIdentity};
-use tombolo_storage::backup::BackupManifest;
+use tombolo_storage::backup::{BackupManifest, directories_below};
 
 /// A backup directory that hangs must not hold up the change of a space.
 const LIST_TIMEOUT: Duration = Duration::from_secs(1);
@@ -36,29 +35,12 @@ pub(super) async fn add_own(region: &Region, space: &mut SpaceBody) {
 
 /// Returns the sorted paths of the complete backups that the copy with `settings` has taken.
 fn find(settings: &Settings) -> io::Result<Vec<String>> {
+    let Some(root) = settings.backup.directory.path() else { return Ok(Vec::new()) };
     let is_own = |manifest: BackupManifest| {
-        manifest.cluster == settings.cluster.id.as_str()
-            && manifest.author.region == settings.region.name
+        manifest.check_owner(settings.cluster.id.as_str(), settings.region.name).is_ok()
     };
-    let mut backups = Vec::new();
-    let mut unvisited = Vec::from_iter(settings.backup.directory.path().map(Path::to_owned));
-    while let Some(directory) = unvisited.pop() {
-        unvisited.extend(folders(&directory)?);
-        if BackupManifest::read(&directory).is_ok_and(is_own) {
-            backups.push(directory.display().to_string());
-        }
-    }
+    let mut backups = directories_below(root)?;
+    backups.retain(|backup| BackupManifest::read(backup).is_ok_and(is_own));
     backups.sort_unstable();
-    Ok(backups)
-}
-
-/// Lists the folders in `directory`, without links. The schedule may just have pruned it.
-fn folders(directory: &Path) -> io::Result<Vec<PathBuf>> {
-    let entries = match fs::read_dir(directory) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        entries => entries?,
-    };
-    let mut paths = entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
-    paths.retain(|path| path.is_dir() && !path.is_symlink() && !path.ends_with("lost+found"));
-    Ok(paths)
+    Ok(backups.iter().map(|backup| backup.display().to_string()).collect())
 }
