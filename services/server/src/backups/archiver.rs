@@ -67,6 +67,8 @@ struct ArchiverState {
 #[derive(Debug, Default)]
 struct GapReport {
     is_unrecorded: bool,
+    /// True if the directory had no archive at the start, until the bucket has shown whether there was one.
+    is_suspected: bool,
     /// The earliest time of the next backup for a gap, and the pause before it.
     next_backup: Option<(Instant, Duration)>,
 }
@@ -148,6 +150,9 @@ impl Archiver {
         });
         lock(&self.state).open = Some(open.collect());
         self.add_pieces(region).await;
+        let is_continued = self.open().iter().any(|archive| archive.progress().is_live());
+        let gaps = &mut lock(&self.state).gaps;
+        gaps.is_suspected = !is_continued && !gaps.is_unrecorded;
     }
 
     /// Writes a backup whose archive gets pieces from its start.
@@ -250,6 +255,12 @@ impl Archiver {
             ranges.insert(backup.folder, range);
         }
         let mut state = lock(&self.state);
+        if std::mem::take(&mut state.gaps.is_suspected) && range::ends_with_gap(ranges.values()) {
+            let cause = "the directory lacks the bucket's last archive";
+            tracing::error!(cause, "the archive has a gap");
+            state.gaps.is_unrecorded = true;
+            self.ended.notify_one();
+        }
         state.ranges = ranges;
         state.has_all_ranges = true;
         drop(state);

@@ -20,6 +20,7 @@ pub(super) fn bytes(pieces: &PieceSizes) -> u64 {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct BackupRange {
     pub(super) from_ms: u64,
+    /// It is 0 without an archive.
     pub(super) until_ms: u64,
     pub(super) bytes: u64,
 }
@@ -37,12 +38,35 @@ pub(super) fn latest(ranges: impl Iterator<Item = BackupRange>) -> Option<RangeI
     })
 }
 
+/// Returns true if the backup before the newest one has an archive that does not reach the newest one.
+pub(super) fn ends_with_gap<'a>(ranges: impl Iterator<Item = &'a BackupRange>) -> bool {
+    let mut ranges: Vec<_> = ranges.collect();
+    ranges.sort_unstable_by_key(|range| range.from_ms);
+    matches!(ranges[..], [.., before, newest] if (1..newest.from_ms).contains(&before.until_ms))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn ranges(times: &[(u64, u64)]) -> Vec<BackupRange> {
+        times
+            .iter()
+            .map(|&(from_ms, until_ms)| BackupRange { from_ms, until_ms, bytes: 0 })
+            .collect()
+    }
+
     fn joined(times: &[(u64, u64)]) -> Option<RangeInclusive<u64>> {
-        latest(times.iter().map(|&(from_ms, until_ms)| BackupRange { from_ms, until_ms, bytes: 0 }))
+        latest(ranges(times).into_iter())
+    }
+
+    #[test]
+    fn only_an_archive_that_ends_before_the_newest_backup_is_a_gap() {
+        let has_gap = |times| ends_with_gap(ranges(times).iter());
+        assert!(has_gap(&[(20, 25), (10, 19)]));
+        assert!(!has_gap(&[(1, 5), (10, 20), (20, 25)]));
+        assert!(!has_gap(&[(10, 0), (20, 25)]));
+        assert!(!has_gap(&[(20, 25)]));
     }
 
     #[test]

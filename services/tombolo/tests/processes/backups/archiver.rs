@@ -15,11 +15,17 @@ use super::faulty_bucket::{ALWAYS, FaultyBucket};
 use super::schedule::{
     HOUR_S, alone, configured, last, listed, restart_with_interval, wait_for_backups,
 };
-use crate::support::{CliRun, LocalRegion, WriteLoad, WriteTally, eventually};
+use crate::state_transfer::{cluster_of_short_logs, has_caught_up, reconnect, write_many};
+use crate::support::{CliRun, LocalRegion, RegionClient, WriteLoad, WriteTally, eventually};
 
-pub(crate) fn use_archive(settings: &mut Settings) {
+fn use_archive(settings: &mut Settings) {
     settings.backup.interval = Duration::from_secs(HOUR_S);
     settings.backup.archive_interval = Duration::from_secs(1);
+}
+
+pub(crate) fn archive_in(root: &Path, settings: &mut Settings) {
+    settings.backup.directory = root.to_str().unwrap().parse().unwrap();
+    use_archive(settings);
 }
 
 fn restart_with_archive(region: &mut LocalRegion) {
@@ -28,12 +34,12 @@ fn restart_with_archive(region: &mut LocalRegion) {
     await_archived(region);
 }
 
-pub(crate) fn archive(region: &LocalRegion) -> Value {
+pub(crate) fn archive(region: &RegionClient) -> Value {
     region.describe()["backup_archive"].clone()
 }
 
 /// Waits until the archive has all acknowledged writes. Returns a time that restores them.
-pub(crate) fn await_archived(region: &LocalRegion) -> String {
+pub(crate) fn await_archived(region: &RegionClient) -> String {
     let until = || archive(region)["until"].as_str().unwrap_or_default().to_owned();
     let mut time = region.describe()["clock"].as_str().unwrap().to_owned();
     // The first piece may have picked its view just before that time.
@@ -138,6 +144,48 @@ fn a_gap_takes_a_backup_and_raises_the_alert_but_turning_the_archive_on_raises_n
     assert!(a.metric("tombolo_backup_archive_last_gap_time_seconds") > 0.0);
     let doctor = CliRun::at(a, &["doctor"]);
     assert!(doctor.out.contains("has a gap"), "{doctor:?}");
+}
+
+#[test]
+fn a_state_transfer_ends_the_range_and_a_new_backup_has_its_items() {
+    let root = tempfile::tempdir().unwrap();
+    let from = root.path().to_str().unwrap();
+    let cluster = cluster_of_short_logs(&|settings| {
+        if settings.region.name.as_str() == "c" {
+            archive_in(root.path(), settings);
+        }
+    });
+    let [a, _, c] = cluster.all();
+    a.define("notes", "register");
+    cluster.converge();
+    let before = await_archived(c);
+    cluster.control_links_to("c", "pause");
+    a.put("notes", "missed", 1);
+    write_many(a, 1);
+    reconnect(&cluster);
+    eventually("c has copied the state", || has_caught_up(c));
+    eventually("a new range begins", || archive(c)["from"].as_str() > Some(&before));
+    assert!(archive(c)["gap_at"].is_string());
+    restore_copy(c, from, "notes", &await_archived(c));
+    assert_eq!(c.value("copy", "missed"), 1);
+}
+
+#[test]
+fn the_bucket_shows_the_gap_of_a_new_directory_once() {
+    let [old, new, keys] = [(); 3].map(|()| tempfile::tempdir().unwrap());
+    let mut cluster = alone(old.path());
+    let a = cluster.at_mut("a");
+    let _bucket = attach_bucket(a, keys.path());
+    restart_with_archive(a);
+    assert_eq!(archive(a)["gap_at"], Value::Null);
+
+    a.change_settings(&|settings| archive_in(new.path(), settings));
+    a.crash_and_start();
+    eventually("the gap is found", || archive(a)["gap_at"].is_string());
+    let gap_at = archive(a)["gap_at"].clone();
+    restart_with_archive(a);
+    assert_eq!(archive(a)["gap_at"], gap_at);
+    assert_eq!(listed(a, URL).len(), 2);
 }
 
 #[test]

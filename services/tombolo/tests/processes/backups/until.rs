@@ -2,26 +2,19 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use tombolo_harness::postgres::Server;
-use tombolo_settings::Settings;
 
+use super::archiver::{archive_in, await_archived};
 use super::back_up;
 use super::faults::attach_bucket;
 use super::faulty_bucket::S3Fault;
-use super::schedule::{HOUR_S, alone, configured};
+use super::schedule::{alone, configured};
 use crate::spaces::{await_ready, create, listed};
 use crate::support::{
     CliRun, Distance, LocalCluster, LocalRegion, RegionClient, column, eventually, item,
 };
-
-pub(crate) fn archive_in(root: &Path, settings: &mut Settings) {
-    settings.backup.directory = root.to_str().unwrap().parse().unwrap();
-    settings.backup.interval = Duration::from_secs(HOUR_S);
-    settings.backup.archive_interval = Duration::from_secs(1);
-}
 
 /// Writes an item of `notes`, and returns its `written_at`.
 fn write(region: &RegionClient, key: &str, value: i64) -> String {
@@ -118,10 +111,10 @@ fn a_restore_to_a_time_repeats_failed_downloads_from_a_bucket() {
     assert_eq!(a.value("before", "k"), 2);
 }
 
-/// Three regions with the table `notes`, of which only a has an archive.
-fn cluster_with_archive(root: &Path) -> LocalCluster {
+/// Three regions with the table `notes`, of which only the `archiving` ones have an archive.
+fn cluster_with_archive(root: &Path, archiving: &[&str]) -> LocalCluster {
     let cluster = LocalCluster::start_with(Distance::None, &|settings| {
-        if settings.region.name.as_str() == "a" {
+        if archiving.contains(&settings.region.name.as_str()) {
             archive_in(root, settings);
         }
     });
@@ -130,11 +123,40 @@ fn cluster_with_archive(root: &Path) -> LocalCluster {
     cluster
 }
 
+fn move_to_new_cluster(region: &LocalRegion) {
+    region.change_settings(&|settings| {
+        settings.cluster.id = "before".parse().unwrap();
+        settings.cluster.regions.retain(|member| member.name == settings.region.name);
+    });
+}
+
+#[test]
+fn another_region_s_backup_replaces_a_corrupt_one() {
+    let root = tempfile::tempdir().unwrap();
+    let from = root.path().to_str().unwrap();
+    let cluster = cluster_with_archive(root.path(), &["a", "b"]);
+    let [a, b, _] = cluster.all();
+    for region in [a, b] {
+        await_archived(region);
+    }
+    let time = write(a, "k", 1);
+    cluster.converge();
+    for region in [a, b] {
+        await_archived(region);
+    }
+    let newest = backups(a, from).remove(0).pop().unwrap();
+    let state = Path::new(newest["path"].as_str().unwrap()).join("state.redb");
+    fs::write(state, "damaged").unwrap();
+    let restored = restore_table(a, from, &time, "before").expect_notes();
+    assert!(restored.errors.contains("warning: skipping"), "{restored:?}");
+    assert_eq!(a.value("before", "k"), 1);
+}
+
 #[test]
 fn the_writes_of_a_cut_off_region_count_once_they_arrive() {
     let root = tempfile::tempdir().unwrap();
     let from = root.path().to_str().unwrap();
-    let cluster = cluster_with_archive(root.path());
+    let cluster = cluster_with_archive(root.path(), &["a"]);
     let [a, _, c] = cluster.all();
     await_archives(a, from, 1, "");
     cluster.cut_off("c");
@@ -158,7 +180,7 @@ fn the_writes_of_a_cut_off_region_count_once_they_arrive() {
 fn a_cluster_returns_under_a_new_id_with_the_spaces_of_that_time() {
     let root = tempfile::tempdir().unwrap();
     let from = root.path().to_str().unwrap();
-    let mut cluster = cluster_with_archive(root.path());
+    let mut cluster = cluster_with_archive(root.path(), &["a"]);
     let a = cluster.at("a");
     let [eu] = create("eu", [a]);
     eu.define("notes", "register");
@@ -177,10 +199,7 @@ fn a_cluster_returns_under_a_new_id_with_the_spaces_of_that_time() {
     let a = cluster.at_mut("a");
     let refused = restore(a, from, &time, &["--all", "--foreign"]).expect(4);
     assert!(refused.errors.contains("new cluster.id"), "{refused:?}");
-    a.change_settings(&|settings| {
-        settings.cluster.id = "before".parse().unwrap();
-        settings.cluster.regions.retain(|member| member.name == settings.region.name);
-    });
+    move_to_new_cluster(a);
     restore(a, from, &time, &["--all"]).expect(4);
     let restored = restore(a, from, &time, &["--all", "--foreign"]).expect_notes().json();
     assert_eq!(column(&restored["spaces"], "until"), json!([time]));
@@ -188,6 +207,38 @@ fn a_cluster_returns_under_a_new_id_with_the_spaces_of_that_time() {
     assert_eq!(a.value("notes", "k"), 1);
     assert_eq!(await_ready(a, "eu").value("notes", "k"), 1);
     assert_eq!(listed(a, "later"), json!(null));
+}
+
+#[test]
+fn a_space_returns_to_a_region_that_has_left_it_only_with_consent() {
+    let root = tempfile::tempdir().unwrap();
+    let from = root.path().to_str().unwrap();
+    let mut cluster = cluster_with_archive(root.path(), &["a", "b"]);
+    let [a, b, _] = cluster.all();
+    let [eu, _] = create("eu", [b, a]);
+    let [old] = create("old", [a]);
+    eu.define("notes", "register");
+    for space in [a, &eu, &old] {
+        await_archived(space);
+    }
+    let time = write(&eu, "k", 1);
+    await_archives(a, from, 3, &time);
+    CliRun::at(b, &["spaces", "alter", "eu", "--regions=b"]).expect_notes();
+    assert_eq!(CliRun::at(b, &["spaces", "drop", "old", "--yes"]).code, 0);
+    for region in cluster.processes() {
+        region.kill_and_wipe();
+    }
+
+    let a = cluster.at_mut("a");
+    move_to_new_cluster(a);
+    let refused = restore(a, from, &time, &["--all", "--foreign"]).expect(4);
+    assert!(refused.errors.contains("a has left the space eu"), "{refused:?}");
+    assert!(!a.data_dir.exists());
+    let restored =
+        restore(a, from, &time, &["--all", "--foreign", "--old-placement"]).expect_notes();
+    assert!(restored.errors.contains("old was dropped after that time"), "{restored:?}");
+    a.start_and_catch_up();
+    assert_eq!(await_ready(a, "eu").value("notes", "k"), 1);
 }
 
 #[test]

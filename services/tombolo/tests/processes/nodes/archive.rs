@@ -3,16 +3,13 @@
 use serde_json::Value;
 
 use super::{NodePair, await_role};
-use crate::backups::archiver::{archive, await_archived, restore_copy, use_archive};
+use crate::backups::archiver::{archive, archive_in, await_archived, restore_copy};
 
 #[test]
 fn the_next_holder_continues_the_archive() {
     let folder = tempfile::tempdir().unwrap();
     let root = folder.path().to_str().unwrap();
-    let mut pair = NodePair::unstarted(&[], &|settings| {
-        settings.backup.directory = root.parse().unwrap();
-        use_archive(settings);
-    });
+    let mut pair = NodePair::unstarted(&[], &|settings| archive_in(folder.path(), settings));
     let [first, second, _] = pair.cluster.processes();
     first.start();
     second.start();

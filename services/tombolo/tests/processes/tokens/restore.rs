@@ -1,8 +1,9 @@
 //! A restore to a time takes the data back, but not the revocations.
 
 use super::{REVOKED, SERVED, await_verdict, create, revoke, start_alone, verdict};
+use crate::backups::archiver::archive_in;
 use crate::backups::back_up;
-use crate::backups::until::{archive_in, delete_by_mistake, restore};
+use crate::backups::until::{delete_by_mistake, restore};
 
 #[test]
 fn a_restore_to_a_time_keeps_the_revocations_of_the_newest_backup() {
