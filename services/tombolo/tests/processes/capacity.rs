@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tombolo_simulation::Random;
 
+use crate::backups::archiver::{archive_in, await_archived};
 use crate::redis::start_alone;
 use crate::support::{
     Distance, FeedEvents, LocalCluster, LocalRegion, RawEditor, RespClient, SmallDisk,
@@ -144,6 +145,27 @@ fn scheduled_backups_warn_while_the_next_one_still_fits() {
     });
     assert_eq!(fs::read_dir(&directory).unwrap().count(), 1);
     a.send_admin("POST", "/v1/backups", Some(&json!({"path": directory.join("next")}))).expect(201);
+}
+
+#[test]
+fn the_backups_to_come_count_with_their_archives() {
+    let folder = tempfile::tempdir().unwrap();
+    let directory = folder.path().join("backups");
+    let Some(_disk) = SmallDisk::mount(&directory) else { return };
+    let cluster = start_alone(&|settings| archive_in(&directory, settings));
+    let a = cluster.at("a");
+    await_archived(a);
+    eventually("the backups fit", || resource(a, "backup_space")["level"] == "ok");
+
+    // The state keeps one value. The archive keeps all, in 10 MB, and eight such archives exceed the disk.
+    a.define("notes", "register");
+    let mut random = Random::new(1);
+    for _ in 0..200 {
+        a.put("notes", "k", noise(&mut random, 100_000));
+    }
+    eventually("the archives to come do not fit", || {
+        resource(a, "backup_space")["level"] == "critical"
+    });
 }
 
 #[test]

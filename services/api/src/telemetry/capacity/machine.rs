@@ -128,7 +128,9 @@ fn backup_space(region: &Region) -> Option<Resource> {
         let regular = scheduled.iter().filter(|path| path.to_string_lossy().ends_with('Z'));
         (settings.backup.keep + 1).saturating_sub(regular.count()) as u64
     };
-    let needed_bytes = to_come.saturating_mul(newest_bytes.max(own_bytes));
+    let archived_bytes = region.maintenance().archive_status().map_or(0, |status| status.bytes);
+    let mean_archive_bytes = archived_bytes / scheduled.len().max(1) as u64;
+    let needed_bytes = to_come.saturating_mul(newest_bytes.max(own_bytes) + mean_archive_bytes);
     let resource = Resource::bytes(
         "backup_space",
         "the disk of the backups, with those that are still to come",
