@@ -16,8 +16,8 @@ const CLIENTS: usize = 200;
 const LARGE_WRITES: usize = 24;
 
 /// Regions inherit the limit. Each test has a process of its own, so no other test does.
-fn limit_open_files() {
-    let limit = Rlimit { current: Some(FILES_MAX), maximum: Some(FILES_MAX) };
+fn limit_open_files(files_max: u64) {
+    let limit = Rlimit { current: Some(files_max), maximum: Some(files_max) };
     setrlimit(Resource::Nofile, limit).unwrap();
 }
 
@@ -36,7 +36,7 @@ fn metric(region: &LocalRegion, name: &str) -> usize {
 
 #[test]
 fn clients_beyond_the_file_limit_wait_while_the_region_works() {
-    limit_open_files();
+    limit_open_files(FILES_MAX);
     let mut cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.journal.segment_bytes = 8 << 20;
     });
@@ -69,7 +69,7 @@ fn clients_beyond_the_file_limit_wait_while_the_region_works() {
 
 #[test]
 fn new_spaces_lower_the_limit_of_connections_until_they_are_dropped() {
-    limit_open_files();
+    limit_open_files(FILES_MAX);
     let cluster = LocalCluster::start_alone(&|_| {});
     let a = cluster.at("a");
     let limit = || metric(a, "tombolo_http_connections_max");
@@ -88,6 +88,16 @@ fn new_spaces_lower_the_limit_of_connections_until_they_are_dropped() {
     eventually("the limit is back", || limit() == without_spaces);
     drop(clients);
     a.get("/readyz");
+}
+
+#[test]
+fn a_region_without_free_files_refuses_another_space() {
+    limit_open_files(80);
+    let cluster = LocalCluster::start_alone(&|_| {});
+    let goal = json!({"regions": ["a"]});
+    let refused = cluster.at("a").send_admin("PUT", "/v1/spaces/eu", Some(&goal)).expect(422);
+    assert_eq!(refused["code"], "too_many_spaces");
+    assert!(refused["detail"].as_str().unwrap().contains("of its 80 open files"), "{refused}");
 }
 
 #[test]

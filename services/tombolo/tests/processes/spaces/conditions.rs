@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::{await_space, create, listed, put_space};
 use crate::agreement::wait_for_voters;
-use crate::support::{CliRun, LocalCluster, RegionClient};
+use crate::support::{CliRun, LocalCluster, RegionClient, mock_region, mock_response};
 
 /// Sends a change of the space `name` with one condition, and returns its status.
 fn change(region: &RegionClient, method: &str, name: &str, condition: (&str, &str)) -> u16 {
@@ -55,4 +55,27 @@ fn a_creation_in_a_region_that_lags_alters_no_space() {
     });
     assert_ne!(created.code, 0, "{created:?}");
     assert_eq!(await_space(c, "eu", "/state", "active")["regions"], json!(["a", "b"]));
+}
+
+#[test]
+fn a_release_without_conditions_gets_the_change_alone_after_a_warning() {
+    let space = json!({
+        "name": "eu", "id": "1", "regions": ["a"], "outside": "relay", "state": "active",
+        "copies": [], "here": {"role": "member"},
+    });
+    let refusal = json!({
+        "type": "", "title": "", "status": 422, "detail": "a condition on a space",
+        "code": "not_supported_yet", "retryable": false, "outcome": "not_applied",
+    });
+    let (admin, region) = mock_region(vec![
+        mock_response(200, "", r#"{"spaces":[]}"#),
+        mock_response(422, "", &refusal.to_string()),
+        mock_response(201, "", &space.to_string()),
+    ]);
+    let create = ["spaces", "create", "eu", "--regions=a", "--no-wait", "--admin-url", &admin];
+    let created = CliRun::standalone(&create).expect_notes();
+    assert!(created.errors.contains("runs an earlier release"), "{created:?}");
+    let requests = region.join().unwrap();
+    let has_condition = |request: &String| request.to_lowercase().contains("if-none-match: *");
+    assert_eq!(requests.iter().map(has_condition).collect::<Vec<_>>(), [false, true, false]);
 }
