@@ -8,7 +8,8 @@ use tombolo_resp::{Bytes, Reply};
 
 const CHECKS: &str = include_str!("lua.lua");
 
-const LIMITS: LuaLimits = LuaLimits { steps: 200_000, memory_bytes: 1 << 20, time: Duration::MAX };
+const LIMITS: LuaLimits =
+    LuaLimits { steps: 200_000, memory_bytes: 1 << 20, time: Duration::MAX, thread_clock: None };
 
 /// Gives `bytes` to one library, which their first byte selects: `j`, `m`, or any other for `struct`.
 ///

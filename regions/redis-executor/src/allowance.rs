@@ -2,7 +2,9 @@
 
 use core::time::Duration;
 
+use tokio::time::Instant;
 use tombolo_datatypes::Work;
+use tombolo_region::host::clock::thread_time;
 use tombolo_replication::leader::TurnLimits;
 
 /// The elements that one command, transaction or script visits.
@@ -20,7 +22,7 @@ const REDIS_OPENED_BYTES_MAX: usize = 512 << 20;
 /// The instructions of a script.
 const LUA_STEPS_MAX: u64 = 50_000_000;
 
-/// The time of a script.
+/// The time for which a script runs on a processor.
 const LUA_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// The work that an attempt may do.
@@ -42,8 +44,27 @@ pub struct ScriptLimits {
     pub steps: u64,
     /// The growth of the interpreter's memory.
     pub memory_bytes: usize,
-    /// The elapsed time, commands included.
+    /// The time, commands included.
     pub time: Duration,
+    /// The clock of that time, if only the time in which the thread runs counts. Otherwise all elapsed time does.
+    pub thread_clock: Option<fn() -> Duration>,
+}
+
+/// Measures the time that counts against some limits.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Stopwatch {
+    Elapsed(Instant),
+    Thread { clock: fn() -> Duration, began: Duration },
+}
+
+impl Stopwatch {
+    /// Returns the time since its start. Call it on the thread that started it.
+    pub(crate) fn elapsed(self) -> Duration {
+        match self {
+            Self::Elapsed(began) => began.elapsed(),
+            Self::Thread { clock, began } => clock().saturating_sub(began),
+        }
+    }
 }
 
 impl Allowance {
@@ -91,10 +112,26 @@ impl Allowance {
 }
 
 impl ScriptLimits {
-    const SHORT: Self =
-        Self { steps: 100_000, memory_bytes: 1 << 20, time: Duration::from_millis(3) };
+    /// Other clients wait during a short script, so all elapsed time counts. One that exceeds it runs again as a long one.
+    const SHORT: Self = Self {
+        steps: 100_000,
+        memory_bytes: 1 << 20,
+        time: Duration::from_millis(3),
+        thread_clock: None,
+    };
 
-    /// The limits on a blocking thread.
-    pub const LONG: Self =
-        Self { steps: LUA_STEPS_MAX, memory_bytes: REDIS_RESULT_BYTES_MAX, time: LUA_TIME_MAX };
+    /// The limits on a blocking thread. A script fails beyond them, so a stall of the process or the disk must not count.
+    pub const LONG: Self = Self {
+        steps: LUA_STEPS_MAX,
+        memory_bytes: REDIS_RESULT_BYTES_MAX,
+        time: LUA_TIME_MAX,
+        thread_clock: Some(thread_time),
+    };
+
+    pub(crate) fn stopwatch(self) -> Stopwatch {
+        match self.thread_clock {
+            Some(clock) => Stopwatch::Thread { clock, began: clock() },
+            None => Stopwatch::Elapsed(Instant::now()),
+        }
+    }
 }

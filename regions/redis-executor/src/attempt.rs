@@ -18,6 +18,7 @@ use tombolo_resp::Reply;
 
 use crate::allowance::{Allowance, ScriptLimits};
 use crate::channel::ChannelMessage;
+use crate::error::is_table_full;
 use crate::events::CommandEvents;
 use crate::executor::PipelineJob;
 use crate::memory::SHORT_REPLIES_BYTES;
@@ -86,7 +87,7 @@ impl PipelineJob {
         // All scripts of the attempt share their time.
         let scripts_began = OnceCell::new();
         let eval = |script: Script<'_>| {
-            let spent = scripts_began.get_or_init(Instant::now).elapsed();
+            let spent = scripts_began.get_or_init(|| scripts.stopwatch()).elapsed();
             let time = scripts.time.checked_sub(spent).ok_or(Abort::Exhausted)?;
             let run = |memory_bytes| {
                 (self.executor.run_script)(script, ScriptLimits { memory_bytes, time, ..scripts })
@@ -172,6 +173,10 @@ pub(crate) fn together_or_singly(
     let mut reply_bytes = 0;
     for unit in units {
         let Attempt::Done(effects) = attempt(&[unit], &all).into() else { break };
+        // An earlier unit may have made room, which counts only once it is committed.
+        if effects.replies.iter().any(is_table_full) && !all.replies.iter().all(is_table_full) {
+            break;
+        }
         reply_bytes += effects.replies.iter().map(Reply::bytes).sum::<usize>();
         let needs_steps = effects.replies.iter().any(|reply| unit.needs_steps_after(reply));
         all.replies.extend(effects.replies);

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, RwLock};
-use tokio::time::Instant;
 use tombolo_causality::CollectFew as _;
 use tombolo_keyspace::Abort;
 use tombolo_region::host::permits::{ReadPermits, run_blocking};
@@ -15,7 +14,7 @@ use tombolo_region::{CheckedView, ClientContext, RequestError, RestrictedRegion}
 use tombolo_replication::Key;
 use tombolo_resp::Reply;
 
-use crate::allowance::Allowance;
+use crate::allowance::{Allowance, ScriptLimits};
 use crate::attempt::{Attempt, UnitEffects};
 use crate::error::with_remedy;
 use crate::executor::PipelineJob;
@@ -179,8 +178,12 @@ impl PipelineJob {
         slow_key: Option<&mut Option<Key>>,
     ) -> Result<Drafted, Interruption> {
         let mut reads = ReadSet::new(now_ms);
-        let source =
-            RowSource::Background { view, reads: &mut reads, began: Instant::now(), slow_key };
+        let source = RowSource::Background {
+            view,
+            reads: &mut reads,
+            began: ScriptLimits::LONG.stopwatch(),
+            slow_key,
+        };
         let unit = self.pipeline.first_unit();
         let allowance = if self.pipeline.is_forwarded || unit.writes() {
             Allowance::LONG

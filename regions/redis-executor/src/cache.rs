@@ -61,7 +61,8 @@ impl PipelineJob {
 fn added_bytes(unit: &Unit) -> u64 {
     let estimate = |invocation: &Invocation| {
         let name = invocation.command.name;
-        if COPYING.contains(&name) || name.ends_with("store") {
+        let stores_sorted = name == "sort" && invocation.keys().count() > 1;
+        if COPYING.contains(&name) || name.ends_with("store") || stores_sorted {
             return COPIED_BYTES;
         }
         // A script's source is not stored.

@@ -7,6 +7,14 @@ use tombolo_resp::Reply;
 
 use crate::unit::Unit;
 
+/// The reply of Redis to a write that a full cache refuses.
+const TABLE_FULL: &str = "OOM command not allowed when used memory > 'maxmemory'.";
+
+/// Returns true if `reply` refuses a write because its table is full.
+pub(crate) fn is_table_full(reply: &Reply) -> bool {
+    matches!(reply, Reply::Error(line) if line == TABLE_FULL)
+}
+
 /// Returns the reply to a command that has failed.
 pub fn error_reply(error: impl Into<RequestError>) -> Reply {
     let error = error.into();
@@ -14,6 +22,7 @@ pub fn error_reply(error: impl Into<RequestError>) -> Reply {
     let prefix = match failure.code {
         _ if matches!(error, RequestError::Submit(SubmitError::Empty)) => "LOADING",
         _ if failure.outcome != RequestOutcome::NotApplied => "UNCONFIRMED",
+        ErrorCode::TableFull => return Reply::error(TABLE_FULL),
         ErrorCode::StorageFull | ErrorCode::QuotaExceeded => "OOM",
         ErrorCode::Unauthenticated => "NOAUTH",
         ErrorCode::Forbidden => "NOPERM",

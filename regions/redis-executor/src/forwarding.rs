@@ -31,6 +31,9 @@ const NEWER_COMMANDS: &str = "bitcount bitfield bitfield_ro bitop bitpos copy ge
     xrange xread xreadgroup xrevrange xsetid xtrim zdiff zdiffstore zinter zintercard zinterstore zunion \
     zunionstore";
 
+/// The first protocol in which a home reads `SORT` and `SORT_RO`.
+const SORT_PROTOCOL_MIN: u8 = 6;
+
 /// The region that publishes the messages of a forwarded pipeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Publisher {
@@ -66,17 +69,19 @@ impl Executor {
         database: usize,
         command: &Command,
     ) -> Result<(), RequestError> {
-        if self.is_upgraded.load(Ordering::Relaxed) {
+        let sorts = matches!(command.name, "sort" | "sort_ro");
+        if !sorts && self.is_upgraded.load(Ordering::Relaxed) {
             return Ok(());
         }
+        let protocol_min = if sorts { SORT_PROTOCOL_MIN } else { RedisMessage::PROTOCOL_MIN };
         let view = self.region.view();
-        if view.catalog().gate().allows(RedisMessage::PROTOCOL_MIN) {
+        if view.catalog().gate().allows(protocol_min) {
             self.is_upgraded.store(true, Ordering::Relaxed);
         } else if let Some(table) = view.catalog().by_name(table_of(database))
             && table.shape.strategy.home().is_some()
-            && NEWER_COMMANDS.split(' ').any(|name| name == command.name)
+            && (sorts || NEWER_COMMANDS.split(' ').any(|name| name == command.name))
         {
-            return Err(self.region.upgrade_needed(RedisMessage::PROTOCOL_MIN));
+            return Err(self.region.upgrade_needed(protocol_min));
         }
         Ok(())
     }

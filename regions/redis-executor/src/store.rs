@@ -5,7 +5,6 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use tokio::time::Instant;
 use tombolo_causality::{RegionId, StartTags, VersionVector};
 use tombolo_datatypes::redis::stream::StreamId;
 use tombolo_datatypes::{ItemHead, ItemState};
@@ -15,6 +14,7 @@ use tombolo_replication::access::Scope;
 use tombolo_replication::{Key, TableDefinition};
 use tombolo_resp::{Bytes, Reply};
 
+use crate::allowance::Stopwatch;
 use crate::background::SLOW_LOADS;
 use crate::channel::{self, ChannelKind, ChannelMessage};
 use crate::error::abort;
@@ -34,7 +34,7 @@ const SLOW_LOAD_BYTES: usize = 64 << 20;
 /// The memory that a lone `DEL` loads for one change, before its last key.
 const ATOMIC_DELETION_BYTES: usize = 16 << 20;
 
-/// A transaction or a script begins no further scan after this time.
+/// A transaction or a script begins no further scan once it has run for this time.
 const SCANNING_TIME: Duration = Duration::from_secs(5);
 
 /// The thread of an attempt, and the rows that it reads there.
@@ -49,7 +49,7 @@ pub(crate) enum RowSource<'a, 'leader> {
     Background {
         view: &'a CheckedView,
         reads: &'a mut ReadSet,
-        began: Instant,
+        began: Stopwatch,
         /// If this is `Some`, a key that is slow to load ends the attempt, and is stored here for the caller to load.
         slow_key: Option<&'a mut Option<Key>>,
     },

@@ -35,6 +35,9 @@ pub struct TableBody {
     /// The size beyond which a redis table evicts keys, if it is a cache.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bytes_max: Option<u64>,
+    /// `volatile-lru` if it evicts only keys with a TTL.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub eviction: Option<String>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub indexes: BTreeMap<String, IndexBody>,
     pub consistency: String,

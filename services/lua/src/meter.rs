@@ -12,8 +12,10 @@ pub struct LuaLimits {
     pub steps: u64,
     /// The growth of the VM. It also bounds the size of each command, and of the result.
     pub memory_bytes: usize,
-    /// The elapsed time, commands included.
+    /// The time, commands included.
     pub time: Duration,
+    /// The clock of that time, if only the time in which the thread runs counts. Otherwise all elapsed time does.
+    pub thread_clock: Option<fn() -> Duration>,
 }
 
 /// The reason why a script ended early. The script cannot catch it.
@@ -29,10 +31,19 @@ pub enum Stop {
     Host,
 }
 
+/// The reading of the thread's clock at which a script's time is up.
+#[derive(Clone, Copy)]
+struct ThreadDeadline {
+    clock: fn() -> Duration,
+    at: Duration,
+}
+
 #[derive(Default)]
 pub(crate) struct ScriptMeter {
     steps_left: Cell<u64>,
+    /// The earliest instant at which the time can be up. Only then is the thread's clock read, which is a system call.
     deadline: Cell<Option<Instant>>,
+    thread_deadline: Cell<Option<ThreadDeadline>>,
     pub(crate) memory_bytes: Cell<usize>,
     pub(crate) stopped: Cell<Option<Stop>>,
 }
@@ -41,6 +52,11 @@ impl ScriptMeter {
     pub(crate) fn start(&self, limits: LuaLimits) {
         self.steps_left.set(limits.steps);
         self.deadline.set(Instant::now().checked_add(limits.time));
+        self.thread_deadline.set(
+            limits
+                .thread_clock
+                .map(|clock| ThreadDeadline { clock, at: clock().saturating_add(limits.time) }),
+        );
         self.memory_bytes.set(limits.memory_bytes);
         self.stopped.set(None);
     }
@@ -55,7 +71,11 @@ impl ScriptMeter {
         };
         self.steps_left.set(steps_left);
         if self.deadline.get().is_some_and(|deadline| Instant::now() >= deadline) {
-            return Err(self.stop(Stop::Time));
+            let left = self.thread_deadline.get().map(|it| it.at.saturating_sub((it.clock)()));
+            let Some(left) = left.filter(|left| !left.is_zero()) else {
+                return Err(self.stop(Stop::Time));
+            };
+            self.deadline.set(Instant::now().checked_add(left));
         }
         Ok(())
     }

@@ -198,7 +198,12 @@ mod tests {
 
     #[test]
     fn an_idle_vm_stays_small() {
-        let limits = LuaLimits { steps: 10_000, memory_bytes: 64 << 20, time: Duration::MAX };
+        let limits = LuaLimits {
+            steps: 10_000,
+            memory_bytes: 64 << 20,
+            time: Duration::MAX,
+            thread_clock: None,
+        };
         let small = (0..2000).map(|number| format!("return {number}"));
         for source in small.chain(["KEYS[1] = ('x'):rep(4e6)".to_owned()]) {
             crate::run(&source.as_bytes().into(), &[], &[], limits, &mut |_| None, &|_| None)

@@ -1,12 +1,14 @@
 //! Scripts answer as in Redis 7.0, share nothing, and stay within their limits.
 #![cfg(test)]
 
+use std::cell::Cell;
 use std::time::Duration;
 
 use tombolo_lua::{LuaLimits, Stop, check, run, sha1_hex};
 use tombolo_resp::{Bytes, Protocol, Reply};
 
-const LIMITS: LuaLimits = LuaLimits { steps: 100_000, memory_bytes: 1 << 20, time: Duration::MAX };
+const LIMITS: LuaLimits =
+    LuaLimits { steps: 100_000, memory_bytes: 1 << 20, time: Duration::MAX, thread_clock: None };
 
 fn bytes(text: &str) -> Bytes {
     text.as_bytes().into()
@@ -145,6 +147,38 @@ fn a_script_cannot_catch_a_stop() {
         eval("while 1 do end", LuaLimits { time: Duration::ZERO, ..LIMITS }),
         Err(Stop::Time)
     );
+}
+
+#[test]
+fn only_the_time_in_which_its_thread_runs_counts_against_a_script() {
+    thread_local! {
+        static THREAD_TIME: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+    }
+    // All of this time has elapsed before the first instruction.
+    let time = Duration::from_nanos(1);
+    let limits = LuaLimits { time, thread_clock: Some(|| THREAD_TIME.get()), ..LIMITS };
+    let source = bytes("redis.call('work') for i = 1, 1000 do end return 1");
+    for (work, result) in [(Duration::ZERO, Ok(Reply::Integer(1))), (time, Err(Stop::Time))] {
+        let call = &mut |_| {
+            THREAD_TIME.set(THREAD_TIME.get() + work);
+            Some(Reply::OK)
+        };
+        assert_eq!(run(&source, &[], &[], limits, call, &|_| None), result);
+    }
+}
+
+/// CVE-2025-49844 is a fault in Lua's parser, which a script can reach only by compiling code.
+#[test]
+fn a_script_has_no_way_to_compile_code() {
+    for name in "load loadstring loadfile dofile require module package debug getfenv setfenv collectgarbage".split(' ') {
+        assert_eq!(wire(&format!("return type(rawget(_G, '{name}'))")), "$3|nil|", "{name}");
+        assert_eq!(wire(&format!("return (pcall(function() return {name} end))")), "_|", "{name}");
+    }
+    for dump in ["string.dump", "('').dump", "getmetatable('').__index.dump"] {
+        assert_eq!(wire(&format!("return type({dump})")), "$3|nil|", "{dump}");
+    }
+    // The metatable of the globals leads to no other table of them.
+    assert_eq!(wire("return type(getmetatable(_G).__index)"), "$3|nil|");
 }
 
 #[test]

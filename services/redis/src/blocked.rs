@@ -2,8 +2,9 @@
 //! or from a rollback, so no command can be relied on to wake the client.
 //!
 //! One task therefore looks at the awaited keys after each commit. It wakes as many clients as a key can answer, the
-//! earliest first, and they repeat their commands.
+//! earliest first, and they repeat their commands. A key expires without a commit, so it also looks at the earliest deadline.
 
+use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
@@ -23,6 +24,19 @@ pub(crate) const BLOCKED_KEYS_MAX: usize = 100_000;
 
 /// With more keys than this, the task rests four times as long as it has worked.
 const UNPACED_KEYS: usize = 64;
+
+/// The pause before an expired key wakes its clients again. A home with a slower clock may have sent them back.
+const EXPIRED_PAUSE_MS: u64 = 100;
+
+/// The longest sleep before a deadline, because the clock may step.
+const CLOCK_CHECK_MS: u64 = 1_000;
+
+/// The time at which the task must look at the keys again, even without a commit, in ms since 1970.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum NextLook {
+    At(u64),
+    Never,
+}
 
 /// The queues of blocked clients. Only tests use another type of key.
 #[derive(Debug)]
@@ -103,18 +117,27 @@ impl ServerState {
             let count = keys.len();
             let began = Instant::now();
             let position = Arc::clone(view.vector());
-            if let Err(error) = self.wake_on(view, keys).await {
+            let next = self.wake_on(view, keys).await.unwrap_or_else(|error| {
                 tracing::warn!(%error, "cannot read the keys of blocked Redis clients");
-            }
+                NextLook::At(self.region.expiry_ms() + CLOCK_CHECK_MS)
+            });
             if count > UNPACED_KEYS {
                 sleep(4 * began.elapsed()).await;
             }
             tokio::select! {
                 () = self.blocked.changed.notified() => {}
+                () = self.sleep_until(next) => {}
                 changed = self.region.await_changes(&position), if count > 0 => if changed.is_err() {
                     return;
                 }
             }
+        }
+    }
+
+    async fn sleep_until(&self, look: NextLook) {
+        let NextLook::At(at_ms) = look else { return core::future::pending().await };
+        while let left_ms @ 1.. = at_ms.saturating_sub(self.region.expiry_ms()) {
+            sleep(Duration::from_millis(left_ms.min(CLOCK_CHECK_MS))).await;
         }
     }
 
@@ -123,19 +146,20 @@ impl ServerState {
         self: &Arc<Self>,
         view: CheckedView,
         keys: Vec<Arc<GrantedKey>>,
-    ) -> Result<(), RequestError> {
-        let unread = if view.is_remote() { keys } else { self.wake_loaded(&view, keys)? };
+    ) -> Result<NextLook, RequestError> {
+        let (unread, mut next) =
+            if view.is_remote() { (keys, NextLook::Never) } else { self.wake_loaded(&view, keys)? };
         if unread.is_empty() {
-            return Ok(());
+            return Ok(next);
         }
         let server = Arc::clone(self);
         let woken = host::blocking(move || {
             let now_ms = server.region.expiry_ms();
             for key in unread {
                 let Some(table) = view.catalog().by_name(key.table()) else { continue };
-                server.wake(&key, view.get_granted(table, &key)?, now_ms);
+                next = next.min(server.wake(&key, view.get_granted(table, &key)?, now_ms));
             }
-            Ok(())
+            Ok(next)
         });
         woken.await.unwrap_or_else(|_cancelled| Err(SubmitError::Stopping.into()))
     }
@@ -145,32 +169,40 @@ impl ServerState {
         &self,
         view: &CheckedView,
         keys: Vec<Arc<GrantedKey>>,
-    ) -> Result<Vec<Arc<GrantedKey>>, RequestError> {
+    ) -> Result<(Vec<Arc<GrantedKey>>, NextLook), RequestError> {
         let now_ms = self.region.expiry_ms();
         let mut unloaded = Vec::new();
+        let mut next = NextLook::Never;
         for key in keys {
             let Some(table) = view.catalog().by_name(key.table()) else { continue };
             match view.find_granted(table, &key)? {
-                None => self.wake(&key, None, now_ms),
-                Some(Found::State(state)) => self.wake(&key, Some(state), now_ms),
+                None => next = next.min(self.wake(&key, None, now_ms)),
+                Some(Found::State(state)) => next = next.min(self.wake(&key, Some(state), now_ms)),
                 Some(Found::Unloaded(_)) => unloaded.push(key),
             }
         }
-        Ok(unloaded)
+        Ok((unloaded, next))
     }
 
-    fn wake(&self, key: &Arc<GrantedKey>, state: Option<Arc<ItemState>>, now_ms: u64) {
+    fn wake(&self, key: &Arc<GrantedKey>, state: Option<Arc<ItemState>>, now_ms: u64) -> NextLook {
+        let may_expire = state.as_deref().is_some_and(ItemState::may_expire);
         let mut draft = Draft::new(state, now_ms);
+        let has_expired = may_expire && draft.is_empty();
+        let mut next = draft.deadline().map_or(NextLook::Never, NextLook::At);
         let queues = lock(&self.blocked.queues);
-        let Some(queue) = queues.get(key) else { return };
+        let Some(queue) = queues.get(key) else { return NextLook::Never };
         let mut supplies = BTreeMap::new();
         for BlockedCommand { awaited, ready } in queue {
             let supply = supplies.entry(awaited).or_insert_with(|| awaited.supply(&mut draft));
             if *supply > 0 {
                 *supply -= 1;
                 ready.notify_one();
+                if has_expired {
+                    next = NextLook::At(now_ms + EXPIRED_PAUSE_MS);
+                }
             }
         }
+        next
     }
 }
 

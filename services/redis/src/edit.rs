@@ -84,6 +84,7 @@ fn failure(line: &str, recorded: Option<ErrorCode>) -> Failure {
         "UNCONFIRMED" => ErrorCode::ForwardUnanswered,
         "NOPERM" => ErrorCode::Forbidden,
         "OOM" if detail.starts_with("the quota") => ErrorCode::QuotaExceeded,
+        "OOM" if detail.starts_with("command not allowed") => ErrorCode::TableFull,
         "OOM" => ErrorCode::StorageFull,
         "TRYAGAIN" => ErrorCode::Overloaded,
         _ => ErrorCode::WrongValue,

@@ -93,6 +93,6 @@ pub(crate) fn run_lua(script: Script<'_>, limits: ScriptLimits) -> Result<Reply,
 }
 
 pub(crate) fn lua_limits(limits: ScriptLimits) -> tombolo_lua::LuaLimits {
-    let ScriptLimits { steps, memory_bytes, time } = limits;
-    tombolo_lua::LuaLimits { steps, memory_bytes, time }
+    let ScriptLimits { steps, memory_bytes, time, thread_clock } = limits;
+    tombolo_lua::LuaLimits { steps, memory_bytes, time, thread_clock }
 }

@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 use tombolo_resp::{Bytes, Reply};
 
 use crate::arguments::{Request, key_count};
-use crate::commands::{SECTIONS, keys_and_ids};
+use crate::commands::{SECTIONS, keys_and_ids, sort_destination};
 use crate::fault::{Outcome, wrong_arity};
 use crate::{Blocking, Transaction};
 
@@ -54,6 +54,8 @@ pub(crate) enum KeyArguments {
     CountedAt(usize),
     /// A destination comes before the count of the other keys.
     FirstAndCounted,
+    /// The option `STORE` may name a second key.
+    FirstAndStored,
 }
 
 impl KeyArguments {
@@ -61,7 +63,7 @@ impl KeyArguments {
     const fn positions(self) -> [i8; 3] {
         match self {
             Self::None | Self::Streams | Self::CountedAt(_) => [0, 0, 0],
-            Self::First | Self::FirstAndCounted => [1, 1, 1],
+            Self::First | Self::FirstAndCounted | Self::FirstAndStored => [1, 1, 1],
             Self::Second => [2, 2, 1],
             Self::FirstTwo => [1, 2, 1],
             Self::All => [1, -1, 1],
@@ -71,12 +73,12 @@ impl KeyArguments {
         }
     }
 
-    /// Returns the words from the first key to the last, if the request has them. It omits a key before a count.
+    /// Returns the words from the first key to the last, if the request has them. It omits a destination.
     fn span(self, request: &Request) -> Option<&[Bytes]> {
         let (_name, arguments) = request.split_first()?;
         match self {
             Self::None => None,
-            Self::First => arguments.get(..1),
+            Self::First | Self::FirstAndStored => arguments.get(..1),
             Self::Second => arguments.get(1..2),
             Self::Streams => keys_and_ids(arguments).map(|(keys, _ids)| keys),
             Self::FirstTwo => arguments.get(..2),
@@ -137,7 +139,14 @@ impl Command {
         let has_destination = self.key_arguments == KeyArguments::FirstAndCounted;
         let destination = if has_destination { request.get(1) } else { None };
         let others = self.key_arguments.span(request).unwrap_or_default();
-        destination.into_iter().chain(others.iter().step_by(step))
+        let may_store = self.key_arguments == KeyArguments::FirstAndStored;
+        let stored = if may_store { sort_destination(request) } else { None };
+        destination.into_iter().chain(others.iter().step_by(step)).chain(stored)
+    }
+
+    /// Returns true if its arguments can name keys.
+    pub fn takes_keys(&self) -> bool {
+        self.key_arguments != KeyArguments::None
     }
 
     /// Returns `None` if the command never blocks, or its arguments are invalid.

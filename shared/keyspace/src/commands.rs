@@ -24,12 +24,14 @@ mod scripts;
 mod server;
 mod set_options;
 mod sets;
+mod sort;
 mod sorted_set_algebra;
 mod sorted_sets;
 mod streams;
 mod strings;
 
 pub use self::copy::KeyCopy;
+pub(crate) use self::sort::sort_destination;
 pub(crate) use self::streams::keys_and_ids;
 use crate::Command;
 
@@ -43,6 +45,7 @@ pub(crate) static SECTIONS: &[&[Command]] = &[
     lists::COMMANDS,
     streams::COMMANDS,
     keys::COMMANDS,
+    sort::COMMANDS,
     expiry::COMMANDS,
     scripts::COMMANDS,
     server::COMMANDS,

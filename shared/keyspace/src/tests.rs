@@ -85,6 +85,8 @@ fn a_small_request_for_much_work_exhausts_the_transaction() {
         &format!("SINTER{}", " set".repeat(100)),
         &format!("ZUNION 100{}", " set".repeat(100)),
         &format!("ZINTERCARD 100{}", " set".repeat(100)),
+        &format!("SORT set BY nosort{}", " GET #".repeat(100)),
+        &format!("SORT set BY {}*", "a".repeat(1_000)),
         "LCS long long",
         &format!("SSCAN wide 0 MATCH *{}b", "a".repeat(5_000)),
         "EVAL 20 0 SETRANGE long 0 a",

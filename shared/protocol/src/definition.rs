@@ -1,9 +1,10 @@
 //! This module encodes table definitions for changes and catalogs. Options are written by name.
 //!
 //! Version 2 appends the strategy and reign. A multi-leader table that never had a home stays in version 1.
-//! Versions 3 to 9 each append an extension, and are written only if that is not empty.
+//! Versions 3 to 10 each append an extension, and are written only if that is not empty.
 
 mod bound;
+mod eviction;
 mod extension;
 mod first_fields;
 mod history;
@@ -18,6 +19,7 @@ use tombolo_replication::{
 use tombolo_resolvers::ResolverKind;
 
 use self::bound::ExtensionV7;
+use self::eviction::ExtensionV10;
 use self::extension::ExtensionV3;
 use self::first_fields::ExtensionV8;
 use self::history::ExtensionV6;
@@ -38,6 +40,7 @@ const WITH_HISTORY: u8 = 6;
 const WITH_BOUND: u8 = 7;
 const WITH_FIRST_FIELDS: u8 = 8;
 const WITH_DECLARATION: u8 = 9;
+const WITH_EVICTION: u8 = 10;
 
 /// The declared home of a table that is away, and the change that added that region.
 type DeclarationV9 = (RegionId, Option<Dot>);
@@ -62,8 +65,12 @@ pub fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>, Encode
     let v8 = ExtensionV8::of(definition);
     let Some(version) = version_of(definition, &v3, &v4, &v5, v6) else { return Ok(out) };
     let v2 = strategy::encode(definition)?;
-    if let Some(HomeDeclaration { region, since }) = definition.declaration {
-        let v9: DeclarationV9 = (region, since);
+    let v9: Option<DeclarationV9> = definition.declaration.map(|it| (it.region, it.since));
+    if version == WITH_EVICTION {
+        let v10 = ExtensionV10::of(definition);
+        return append(WHAT, out, &(version, v2, v3, v4, v5, v6, v7, v8, v9, v10));
+    }
+    if let Some(v9) = v9 {
         return append(WHAT, out, &(version, v2, v3, v4, v5, v6, v7, v8, v9));
     }
     match version {
@@ -85,6 +92,9 @@ fn version_of(
     v5: &ExtensionV5,
     v6: ExtensionV6,
 ) -> Option<u8> {
+    if ExtensionV10::of(table) != ExtensionV10::default() {
+        return Some(WITH_EVICTION);
+    }
     if table.declaration.is_some() {
         return Some(WITH_DECLARATION);
     }
@@ -118,18 +128,23 @@ pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition
     let mut v6 = ExtensionV6::default();
     let mut v7 = ExtensionV7::default();
     let mut v8 = ExtensionV8::default();
-    let mut declaration = None;
+    let mut v9: Option<DeclarationV9> = None;
+    let mut v10 = ExtensionV10::default();
     let ((strategy, reign), v3, v4) = match version {
         None => Default::default(),
+        Some(WITH_EVICTION) => {
+            let (v2, v3, v4);
+            (v2, v3, v4, v5, v6, v7, v8, v9, v10) = decode_exact(WHAT, &rest[1..])?;
+            (strategy::decode(v2)?, v3, v4)
+        }
         Some(WITH_DECLARATION) => {
-            let (v2, v3, v4, retention, history, bound, fields, v9) =
+            let (v2, v3, v4, retention, history, bound, fields, declared) =
                 decode_exact(WHAT, &rest[1..])?;
-            let (region, since): DeclarationV9 = v9;
             v5 = retention;
             v6 = history;
             v7 = bound;
             v8 = fields;
-            declaration = Some(HomeDeclaration { region, since });
+            v9 = Some(declared);
             (strategy::decode(v2)?, v3, v4)
         }
         Some(WITH_FIRST_FIELDS) => {
@@ -172,6 +187,29 @@ pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition
         }
     };
     let name = TableName::new(wire.name).map_err(|_| DecodeError::Malformed { what: WHAT })?;
+    let shape = decode_shape(&wire, strategy)?;
+    let declaration = v9.map(|(region, since)| HomeDeclaration { region, since });
+    let mut table =
+        TableDefinition { reign, declaration, ..TableDefinition::new(TableId(id), name, shape) };
+    v3.apply(&mut table)?;
+    v4.apply(&mut table)?;
+    v5.apply(&mut table);
+    v6.apply(&mut table);
+    v7.apply(&mut table);
+    v8.apply(&mut table)?;
+    v10.apply(&mut table);
+    check(&table)?;
+    // Equal tables have equal bytes, so the table must hold exactly these extensions.
+    require(WHAT, ExtensionV3::of(&table)? == v3 && ExtensionV4::of(&table) == v4)?;
+    require(WHAT, ExtensionV5::of(&table) == v5 && ExtensionV6::of(&table) == v6)?;
+    require(WHAT, ExtensionV7::of(&table) == v7 && ExtensionV8::of(&table) == v8)?;
+    require(WHAT, ExtensionV10::of(&table) == v10)?;
+    require(WHAT, version_of(&table, &v3, &v4, &v5, v6) == version)?;
+    Ok(table)
+}
+
+/// Decodes the shape without its schema.
+fn decode_shape(wire: &DefinitionV1<'_>, strategy: Strategy) -> Result<TableShape, DecodeError> {
     let unknown = |what| DecodeError::UnknownName { what };
     let data_type = wire.data_type.parse().map_err(|()| unknown("data type"))?;
     let resolver = wire.resolver.parse().map_err(|_| unknown("resolver"))?;
@@ -182,28 +220,7 @@ pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition
         return Err(unknown("table placement"));
     }
     let consistency = decode_consistency(wire.consistency)?;
-    let shape = TableShape {
-        data_type,
-        resolver,
-        strategy,
-        consistency,
-        schema: std::sync::Arc::default(),
-    };
-    let mut table =
-        TableDefinition { reign, declaration, ..TableDefinition::new(TableId(id), name, shape) };
-    v3.apply(&mut table)?;
-    v4.apply(&mut table)?;
-    v5.apply(&mut table);
-    v6.apply(&mut table);
-    v7.apply(&mut table);
-    v8.apply(&mut table)?;
-    check(&table)?;
-    // Equal tables have equal bytes, so the table must hold exactly these extensions.
-    require(WHAT, ExtensionV3::of(&table)? == v3 && ExtensionV4::of(&table) == v4)?;
-    require(WHAT, ExtensionV5::of(&table) == v5 && ExtensionV6::of(&table) == v6)?;
-    require(WHAT, ExtensionV7::of(&table) == v7 && ExtensionV8::of(&table) == v8)?;
-    require(WHAT, version_of(&table, &v3, &v4, &v5, v6) == version)?;
-    Ok(table)
+    Ok(TableShape { data_type, resolver, strategy, consistency, schema: std::sync::Arc::default() })
 }
 
 /// A table's id, the change that altered it last, and its definition.

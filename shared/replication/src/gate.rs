@@ -17,8 +17,8 @@ use crate::leader::TableOperation;
 use crate::request::Ttl;
 use crate::tentative::Tentative;
 use crate::{
-    Body, Catalog, Change, Cut, ItemDelta, Key, Membership, Reconfiguration, Schema, Strategy,
-    TableDefinition, TableShape,
+    Body, Catalog, Change, Cut, EvictionPolicy, ItemDelta, Key, Membership, Reconfiguration,
+    Schema, Strategy, TableDefinition, TableShape,
 };
 
 /// The protocol that every member and witness reads. It never decreases.
@@ -94,6 +94,7 @@ impl Schema {
             .max(needs(5, self.conflict_retention_s.is_some()))
             .max(needs(5, self.keep_history))
             .max(needs(Delta::EVICTION_PROTOCOL_MIN, self.bytes_max.is_some()))
+            .max(needs(Delta::EARLY_EXPIRY_PROTOCOL_MIN, self.eviction == EvictionPolicy::Volatile))
             .max(needs(5, indexed.any(Pointer::has_wildcard)))
     }
 }
@@ -208,6 +209,7 @@ pub(crate) fn delta_protocol_min(delta: &Delta) -> u8 {
         .max(needs(Delta::STREAM_PROTOCOL_MIN, delta.writes_stream()))
         .max(needs(Block::PROTOCOL_MIN, delta.touches_blocks()))
         .max(needs(Delta::EVICTION_PROTOCOL_MIN, delta.is_eviction()))
+        .max(needs(Delta::EARLY_EXPIRY_PROTOCOL_MIN, delta.is_early_expiry()))
 }
 
 impl Body {

@@ -19,7 +19,7 @@ use tombolo_resolvers::{ResolverKind, VisibleItem};
 
 use self::combinations::Combinations;
 pub use self::search::{Direction, IndexSearch};
-use crate::{IndexDefinition, Key, TableDefinition};
+use crate::{EvictionPolicy, IndexDefinition, Key, TableDefinition};
 
 /// The most entries of one item in one index. An item with more has one entry without values instead.
 const ITEM_ENTRIES_MAX: usize = 1_000;
@@ -56,6 +56,8 @@ pub struct Index {
     /// The pointer of each field, split at each `*`.
     fields: Vec<Vec<Pointer>>,
     resolver: ResolverKind,
+    /// The keys that an index by last write lists.
+    eviction: EvictionPolicy,
 }
 
 impl Index {
@@ -80,12 +82,15 @@ impl Index {
     fn new(table: &TableDefinition, IndexDefinition { fields }: &IndexDefinition) -> Self {
         let mut hasher = blake3::Hasher::new();
         let mut id = [0; 16];
-        for part in [&*table.id.to_string()].into_iter().chain(fields.iter().map(Pointer::as_str)) {
+        let eviction = table.shape.schema.eviction;
+        // Each policy has its own index by last write. No other index has a policy.
+        let parts = fields.iter().map(Pointer::as_str).chain(eviction.name_unless_default());
+        for part in [&*table.id.to_string()].into_iter().chain(parts) {
             hasher.update(&(part.len() as u64).to_be_bytes()).update(part.as_bytes());
         }
         hasher.finalize_xof().fill(&mut id);
         let fields = fields.iter().map(Pointer::split_at_wildcards).collect();
-        Self { id: IndexId(id), fields, resolver: table.shape.resolver }
+        Self { id: IndexId(id), fields, resolver: table.shape.resolver, eviction }
     }
 
     /// Returns the identity.
@@ -103,6 +108,7 @@ impl Index {
         if self.fields.is_empty() {
             return state
                 .last_write_ms()
+                .filter(|_| self.eviction.allows(state.key_size(0)))
                 .map(|ms| Self::last_write_entry(ms, key))
                 .into_iter()
                 .collect();
@@ -162,7 +168,8 @@ fn cut(values: &[u8]) -> &[u8] {
 
 /// A table with `bytes_max` has an index without fields or a name, which orders its keys for eviction.
 ///
-/// An entry's value is the time of the key's last write, in hexadecimal digits. A tombstone has no entry.
+/// An entry's value is the time of the key's last write, in hexadecimal digits. A tombstone has no entry, and
+/// neither has a key that the policy spares.
 impl Index {
     /// Returns the index by last write, if `table` has a bound.
     pub fn by_last_write(table: &TableDefinition) -> Option<Self> {

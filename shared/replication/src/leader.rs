@@ -12,6 +12,7 @@ mod conflict_limits;
 mod decision;
 mod draft;
 mod expiry;
+mod full_tables;
 mod functions;
 mod horizon;
 mod item_write;
@@ -46,6 +47,7 @@ pub use self::decision::{
     WriteCommand, WriteRefusal,
 };
 pub use self::draft::{CatalogCommand, CatalogDraft};
+pub use self::full_tables::FullTables;
 pub use self::functions::{FunctionCommand, FunctionRefusal};
 pub use self::members::MemberDecision;
 pub use self::preparation::{JoinedChange, Preparation, Preparer};
@@ -70,6 +72,7 @@ pub struct Leader {
     horizon: Arc<VersionVector>,
     limits: ItemLimits,
     expired_conflicts: ExpiredConflicts,
+    full_tables: Option<Arc<dyn FullTables>>,
     /// The size up to which the ledger keeps the values of a response.
     room_for_values: usize,
     /// The id of this start, until its record is written.
@@ -86,6 +89,7 @@ impl Leader {
             horizon: Arc::default(),
             limits: ItemLimits::default(),
             expired_conflicts: ExpiredConflicts::default(),
+            full_tables: None,
             room_for_values: usize::MAX,
             unrecorded_start: None,
         };

@@ -87,7 +87,7 @@ pub use reign::{
     Cut, Holder, HomeDeclaration, Opening, Reconfiguration, Redundancy, Reign, ReignEnd,
     TableGroupRefusal, TableGroupRule, Takeover, successor,
 };
-pub use schema::{INDEXES_MAX, IndexDefinition, Schema, SchemaError};
+pub use schema::{EvictionPolicy, INDEXES_MAX, IndexDefinition, Schema, SchemaError};
 pub use starts::{StartRecord, StartRecords};
 pub use strategy::{
     AckPolicy, Acks, LeaderFollower, Preset, Quorum, SemiSync, Strategy, TableGroupName, majority,

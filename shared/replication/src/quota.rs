@@ -57,7 +57,7 @@ pub struct ScanStart {
     added_bytes: u64,
 }
 
-/// The reason why a user may only delete.
+/// The reason why a client may only delete.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StorageRefusal {
     /// A prefix has reached its quota.
@@ -76,6 +76,11 @@ pub enum StorageRefusal {
         "the disk is nearly full (jwt.disk_reserve_bytes); users may only delete until space is freed"
     )]
     DiskReserve,
+    /// A cache exceeds its bound, and may evict none of the keys that fill it.
+    #[error(
+        "the keys without a TTL exceed the table's `bytes_max`; delete keys, give them a TTL, or raise the bound"
+    )]
+    TableFull,
 }
 
 impl Quota {

@@ -1,9 +1,10 @@
 //! A schema holds the optional parts of a table's definition: declared fields, a lifetime, indexes, a
-//! function, the retention of conflicts, the history of texts and the bound of a cache.
+//! function, the retention of conflicts, the history of texts, and the bound and the policy of a cache.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tombolo_causality::CollectFew as _;
+use tombolo_datatypes::redis::KeySize;
 use tombolo_datatypes::{DataType, Fields, JsonText, Pointer, TableFeature};
 use tombolo_resolvers::ResolverKind;
 
@@ -34,6 +35,41 @@ pub struct Schema {
     pub keep_history: bool,
     /// The size beyond which a `redis` table evicts keys.
     pub bytes_max: Option<u64>,
+    /// The keys that it evicts. Without a bound this has no effect.
+    pub eviction: EvictionPolicy,
+}
+
+/// The keys that a cache evicts, under the names of Redis's `maxmemory-policy`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum EvictionPolicy {
+    /// It evicts any key.
+    #[default]
+    AllKeys,
+    /// It evicts only keys with a TTL, and refuses growth once the others exceed the bound.
+    Volatile,
+}
+
+impl EvictionPolicy {
+    /// Both policies.
+    pub const ALL: [Self; 2] = [Self::AllKeys, Self::Volatile];
+
+    /// Returns its name in the API.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::AllKeys => "allkeys-lru",
+            Self::Volatile => "volatile-lru",
+        }
+    }
+
+    /// True if it lets a cache evict a key of this size.
+    pub fn allows(self, key: KeySize) -> bool {
+        self == Self::AllKeys || key.deadline.is_some()
+    }
+
+    /// Returns its name, unless it is the default, which a definition omits.
+    pub fn name_unless_default(self) -> Option<&'static str> {
+        (self != Self::default()).then(|| self.name())
+    }
 }
 
 /// An index orders a table's items by some of their fields.
@@ -58,8 +94,8 @@ pub enum SchemaError {
     /// The bound is out of range.
     #[error("`bytes_max` must be null, or an integer from 1 to {}", Schema::BOUND_BYTES_MAX)]
     Bound,
-    /// The table has a bound, and its data type cannot evict.
-    #[error("a `{0}` table cannot have `bytes_max`; only a `redis` table can")]
+    /// The table has a bound or a policy, and its data type cannot evict.
+    #[error("a `{0}` table cannot have `bytes_max` or `eviction`; only a `redis` table can")]
     NoEviction(DataType),
     /// The table keeps its items for ever.
     #[error("items of a `{kind}` table cannot expire; remove `ttl_ms`")]
@@ -146,7 +182,8 @@ impl Schema {
         if self.bytes_max.is_some_and(|bytes| !(1..=Self::BOUND_BYTES_MAX).contains(&bytes)) {
             return Err(SchemaError::Bound);
         }
-        if self.bytes_max.is_some() && !shape.data_type.can_evict() {
+        let evicts = self.bytes_max.is_some() || self.eviction != EvictionPolicy::default();
+        if evicts && !shape.data_type.can_evict() {
             return Err(SchemaError::NoEviction(shape.data_type));
         }
         if self.indexes.len() > INDEXES_MAX {

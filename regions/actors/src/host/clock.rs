@@ -5,11 +5,19 @@ use core::time::Duration;
 use std::sync::OnceLock;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
+use rustix::time::{ClockId, clock_gettime};
+
 use crate::host;
 
 /// Returns the current instant, for measuring durations.
 pub fn instant() -> Instant {
     tokio::time::Instant::now().into_std()
+}
+
+/// Returns the time for which this thread has run on a processor. It stands still while the thread waits or is stopped.
+pub fn thread_time() -> Duration {
+    // The clock is never negative.
+    Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default()
 }
 
 /// The offset added to the wall clock, for the whole process.

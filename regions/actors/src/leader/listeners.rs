@@ -13,6 +13,7 @@ use std::sync::Arc;
 use actix::Context;
 use tombolo_causality::RegionId;
 use tombolo_replication::intake::DeliveredChange;
+use tombolo_replication::leader::FullTables;
 use tombolo_replication::{Catalog, Membership, TableId};
 use tombolo_storage::{CommitGroup, View};
 
@@ -42,6 +43,11 @@ pub trait CommitListener: Debug + Send + Sync {
 
     /// Learns of a group that is visible, after its writers have their replies.
     fn committed(&self, _group: &CommitGroup) {}
+
+    /// True if the leader must refuse the growth of `table`. Peers' writes still pass.
+    fn is_full(&self, _table: &TableId) -> bool {
+        false
+    }
 
     /// Returns the first table of a peer's `changes` whose writes may need [backpressure](Self::backpressure).
     fn limited_table(&self, _changes: &[DeliveredChange]) -> Option<LimitedTable> {
@@ -101,6 +107,16 @@ pub(crate) struct Listeners {
     context: CommitContext,
 }
 
+/// The listeners, as the leader's machine asks them.
+#[derive(Debug)]
+struct TableSizes(Vec<Arc<dyn CommitListener>>);
+
+impl FullTables for TableSizes {
+    fn is_full(&self, table: &TableId) -> bool {
+        self.0.iter().any(|listener| listener.is_full(table))
+    }
+}
+
 impl Listeners {
     pub(crate) fn begin(
         all: Vec<Arc<dyn CommitListener>>,
@@ -111,6 +127,10 @@ impl Listeners {
             listener.begin(catalog, &context);
         }
         Self { all, context }
+    }
+
+    pub(crate) fn full_tables(&self) -> Arc<dyn FullTables> {
+        Arc::new(TableSizes(self.all.clone()))
     }
 
     /// Calls `publish` within [`CommitListener::publishing`] of each listener.

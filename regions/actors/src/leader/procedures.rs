@@ -18,7 +18,7 @@ use tombolo_replication::leader::{
 };
 use tombolo_replication::scheduler::{Sender, Ticket};
 use tombolo_replication::tentative::CommitPoint;
-use tombolo_replication::{ItemKey, Key, TableDefinition};
+use tombolo_replication::{Catalog, ItemKey, Key, TableDefinition};
 use tombolo_storage::{
     ChangeNote, Found, ItemLookup, KeyRange, Needed, Overlay, Prefetched, StorageError, View,
 };
@@ -278,6 +278,11 @@ impl LeaderTable<'_> {
     /// Returns the time up to which deadlines have passed, in ms since 1970.
     pub fn now_ms(&self) -> u64 {
         self.leader.machine.catalog().expiry_ms(self.clock_ms)
+    }
+
+    /// Returns the latest catalog.
+    pub fn catalog(&self) -> &Catalog {
+        self.leader.machine.catalog()
     }
 
     /// Returns the latest state of any item, unless it needs a load.

@@ -8,7 +8,6 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::thread;
 use std::time::Duration;
 
-use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::{Semaphore, oneshot};
 use tombolo_actors::{SubmitError, host};
 use tombolo_memory::Meter;
@@ -101,8 +100,7 @@ impl FunctionPool {
 
 /// Returns true if this thread, which serves one call, has used up its time. Waiting for a core does not count.
 fn is_overdue() -> bool {
-    Duration::try_from(clock_gettime(ClockId::ThreadCPUTime))
-        .is_ok_and(|used| used >= CALL_TIME_MAX)
+    host::clock::thread_time() >= CALL_TIME_MAX
 }
 
 #[cfg(test)]

@@ -17,9 +17,9 @@ use tombolo_actors::{
 };
 use tombolo_datatypes::{Operation, Work};
 use tombolo_replication::eviction::{CacheKeys, KeyShare, Victim, VictimQueue, WriteOrderEntry};
-use tombolo_replication::index::IndexId;
+use tombolo_replication::index::{Index, IndexId};
 use tombolo_replication::leader::TurnLimits;
-use tombolo_replication::{Key, TableDefinition, TableId};
+use tombolo_replication::{EvictionPolicy, Key, TableDefinition, TableId};
 use tombolo_storage::{Needed, Prefetched, StorageError, View, with_causes};
 
 use super::RedisCache;
@@ -41,7 +41,8 @@ enum NextStep {
 
 #[derive(Debug, Default)]
 struct Evictor {
-    queues: BTreeMap<TableId, VictimQueue>,
+    /// The queue of each index by last write. A table has another one after a change of its policy.
+    queues: BTreeMap<IndexId, VictimQueue>,
 }
 
 /// All that another thread needs to choose victims.
@@ -81,10 +82,11 @@ impl Evictor {
             let id = size.table.id;
             let stepped = if !size.is_complete {
                 cache.count_keys(id).await.map(|()| NextStep::Now)
-            } else if let Some(bytes_max) = size.table.shape.schema.bytes_max {
+            } else if let Some(index) = Index::by_last_write(&size.table).as_ref().map(Index::id) {
                 cached_keys += size.totals.keys;
-                let queue = self.queues.entry(id).or_insert(queues.remove(&id).unwrap_or_default());
-                if size.totals.bytes > bytes_max {
+                let queue =
+                    self.queues.entry(index).or_insert(queues.remove(&index).unwrap_or_default());
+                if Some(size.totals.bytes) > size.totals.eviction_target(&size.table.shape.schema) {
                     cache.evict(id, queue).await
                 } else {
                     Ok(NextStep::AfterRest)
@@ -137,7 +139,8 @@ impl RedisCache {
             table.shape.strategy.home().map(|_| self.actors.peers().commit_point(&table));
         let scope =
             ProcedureScope { table: Arc::clone(&table), principal: None, user: None, commit_point };
-        let eviction = EvictionProcedure::new(victims.clone());
+        let eviction =
+            EvictionProcedure::new(Arc::clone(&table), self.method_for(&table), victims.clone());
         let finished =
             self.actors.data().run_procedure(eviction, scope, ReservedMemory::default()).await;
         match finished.map_err(RequestError::from).and_then(|(output, _)| output) {
@@ -149,6 +152,18 @@ impl RedisCache {
             }
         }
         Ok(NextStep::Now)
+    }
+
+    fn method_for(&self, table: &TableDefinition) -> EvictionMethod {
+        // The stranded writes of an `async` home merge later, so they count as concurrent.
+        let has_one_writer = self.actors.cluster().members().members().len() == 1
+            || table.shape.strategy.home().is_some()
+                && table.reign.holder.is_some_and(|holder| holder.survives_failover);
+        if table.shape.schema.eviction == EvictionPolicy::Volatile && !has_one_writer {
+            EvictionMethod::EarlyExpiry
+        } else {
+            EvictionMethod::Removal
+        }
     }
 
     fn begin_round(&self, id: TableId) -> Option<EvictionRound> {
@@ -197,8 +212,19 @@ impl CacheKeys for EvictionRound {
     }
 }
 
+/// The write that evicts a key.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum EvictionMethod {
+    Removal,
+    /// It lets a concurrent `PERSIST` keep the key, but frees the disk only with the next sweep.
+    EarlyExpiry,
+}
+
 /// The part of a round that runs in the leader.
 struct EvictionProcedure {
+    /// The definition by which the victims were chosen.
+    table: Arc<TableDefinition>,
+    method: EvictionMethod,
     victims: Vec<Victim>,
     keys: Vec<Key>,
     /// The write of a lone victim. If that is large, the leader prepares it on another thread.
@@ -206,10 +232,11 @@ struct EvictionProcedure {
 }
 
 impl EvictionProcedure {
-    fn new(victims: Vec<Victim>) -> Self {
+    fn new(table: Arc<TableDefinition>, method: EvictionMethod, victims: Vec<Victim>) -> Self {
         let keys: Vec<_> = victims.iter().map(|victim| victim.key.clone()).collect();
-        let drafted = (keys.len() == 1).then(|| (keys[0].clone(), Operation::eviction()));
-        Self { victims, keys, drafted }
+        let may_be_large = keys.len() == 1 && method == EvictionMethod::Removal;
+        let drafted = may_be_large.then(|| (keys[0].clone(), Operation::eviction()));
+        Self { table, method, victims, keys, drafted }
     }
 }
 
@@ -240,20 +267,32 @@ impl Procedure for EvictionProcedure {
     fn prepare(&mut self, _: &mut Prefetched) {}
 
     fn run(mut self, table: &mut LeaderTable<'_>) -> Self::Output {
+        let policy = self.table.shape.schema.eviction;
+        let latest = table.catalog().by_id(&self.table.id);
+        if latest.is_none_or(|latest| latest.shape != self.table.shape) {
+            return Ok(self.victims);
+        }
+        // The sweep may already have passed the announced time.
+        let deadline = table.now_ms().max(table.catalog().expiry_times().announced_ms + 1);
+        let early_expiry = Operation::early_expiry(deadline);
+        let removal = Operation::eviction();
         let mut unreached = self.victims.split_off(self.keys.len());
-        let mut unchanged = Vec::with_capacity(self.victims.len());
+        let mut evictions = Vec::with_capacity(self.victims.len());
         for victim in self.victims {
-            if let Some(state) = table.get(&victim.key)?
-                && state.last_write_ms() == Some(victim.written_ms)
-                && state.key_size(0).bytes_at(table.now_ms()) > 0
+            let Some(state) = table.get(&victim.key)? else { continue };
+            let size = state.key_size(0);
+            if state.last_write_ms() == Some(victim.written_ms)
+                && size.bytes_at(table.now_ms()) > 0
+                && policy.allows(size)
             {
-                unchanged.push(victim);
+                let keeps_data = self.method == EvictionMethod::EarlyExpiry && size.exists;
+                evictions.push((victim, if keeps_data { &early_expiry } else { &removal }));
             }
         }
-        let eviction = Operation::eviction();
         loop {
-            let writes = unchanged.iter().map(|victim| (victim.key.clone(), eviction.clone()));
-            let can_split = unchanged.len() > 1;
+            let writes =
+                evictions.iter().map(|(victim, write)| (victim.key.clone(), (*write).clone()));
+            let can_split = evictions.len() > 1;
             match table.write(
                 writes.collect(),
                 can_split.then_some(TurnLimits::DEFAULT.slice),
@@ -262,7 +301,8 @@ impl Procedure for EvictionProcedure {
                 Ok(ProcedureWrite::Done) => return Ok(unreached),
                 Err(error) if !can_split || error.refusal().is_none() => return Err(error),
                 // The elements of these collections are too many for one change.
-                _ => unreached.extend(unchanged.split_off(unchanged.len() / 2)),
+                _ => unreached
+                    .extend(evictions.drain(evictions.len() / 2..).map(|(victim, _)| victim)),
             }
         }
     }

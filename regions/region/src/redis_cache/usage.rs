@@ -126,6 +126,10 @@ impl CommitListener for RedisUsage {
         }
     }
 
+    fn is_full(&self, table: &TableId) -> bool {
+        self.lock().by_id.get(table).is_some_and(TableUsage::is_full)
+    }
+
     /// A peer's writes to an overflowing cache wait for the evictor, as a client's do.
     fn limited_table(&self, changes: &[DeliveredChange]) -> Option<LimitedTable> {
         if !self.has_bounds() {

@@ -66,6 +66,7 @@ fn table_body(
         conflict_retention_s: schema.conflict_retention_s,
         keep_history: schema.keep_history,
         bytes_max: schema.bytes_max,
+        eviction: schema.eviction.name_unless_default().map(str::to_owned),
         indexes: indexes.collect_few(),
         consistency: table.shape.consistency.name().to_owned(),
     }

@@ -93,7 +93,7 @@ pub(crate) const PARAMETERS: [&str; 30] = [
 /// The parameters that select a call's data.
 pub(crate) const SELECTORS: [&str; 7] = ["key", "table", "state", "prefix", "from", "to", "equal"];
 
-pub(crate) const DEFINITION_MEMBERS: [&str; 12] = [
+pub(crate) const DEFINITION_MEMBERS: [&str; 13] = [
     "type",
     "resolver",
     "function",
@@ -106,13 +106,14 @@ pub(crate) const DEFINITION_MEMBERS: [&str; 12] = [
     "conflict_retention_s",
     "keep_history",
     "bytes_max",
+    "eviction",
 ];
 
 /// The immutable members of a table's definition. Only the move to `custom` changes `resolver`.
 pub(crate) const FIXED_MEMBERS: [&str; 3] = ["type", "resolver", "regions"];
 
 /// The members of a table's PATCH.
-pub(crate) const ALTERATION_MEMBERS: [&str; 11] = [
+pub(crate) const ALTERATION_MEMBERS: [&str; 12] = [
     "fields",
     "strategy",
     "resolver",
@@ -124,6 +125,7 @@ pub(crate) const ALTERATION_MEMBERS: [&str; 11] = [
     "conflict_retention_s",
     "keep_history",
     "bytes_max",
+    "eviction",
 ];
 
 /// The operations that a PATCH can name, of all data types.

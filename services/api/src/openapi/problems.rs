@@ -61,6 +61,7 @@ pub(super) const SOURCE_BODY: Codes = &[
 pub(super) const WRITE_ITEM: Codes = &[
     Code::RuleViolated,
     Code::QuotaExceeded,
+    Code::TableFull,
     Code::ClaimUndecided,
     Code::StrategyMismatch,
     Code::UpgradeNeeded,

@@ -26,6 +26,7 @@ use tombolo_bodies::tables::{CountsBody, IndexBody, IndexesBody, TablesBody};
 use tombolo_bodies::tokens::{ExplanationBody, NewTokenBody, TokensBody};
 use tombolo_bodies::whole::{ExportPageBody, ImportBody};
 use tombolo_datatypes::DataType;
+use tombolo_replication::EvictionPolicy;
 use tombolo_resolvers::ResolverKind;
 use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::Schema;
@@ -81,6 +82,9 @@ struct TableDefinition {
     /// The size beyond which a redis table evicts its least recently used keys; null for none.
     #[schema(required = false, minimum = 1)]
     bytes_max: Option<u64>,
+    /// The keys that such a table evicts. `volatile-lru` spares those without a TTL, and refuses growth once they fill it.
+    #[schema(required = false, schema_with = eviction)]
+    eviction: String,
     /// The indexes of a register, document or revisions table, by name.
     #[schema(required = false)]
     indexes: BTreeMap<String, IndexBody>,
@@ -113,6 +117,9 @@ struct TableAlteration {
     /// The size beyond which a redis table evicts its least recently used keys; null for none.
     #[schema(required = false, minimum = 1)]
     bytes_max: Option<u64>,
+    /// The keys that such a table evicts. `volatile-lru` spares those without a TTL, and refuses growth once they fill it.
+    #[schema(required = false, schema_with = eviction)]
+    eviction: String,
     /// The fields of a document to declare, by JSON pointer. The others stay, and no declaration can change.
     #[schema(required = false, value_type = Object)]
     fields: Json,
@@ -177,6 +184,10 @@ fn data_type() -> Schema {
 
 fn resolver() -> Schema {
     parameters::words(ResolverKind::ALL.map(ResolverKind::name))
+}
+
+fn eviction() -> Schema {
+    parameters::words(EvictionPolicy::ALL.map(EvictionPolicy::name))
 }
 
 fn custom() -> Schema {

@@ -88,6 +88,9 @@ pub fn write_definition(shape: &TableShape) -> serde_json::Result<String> {
     if let Some(bytes) = schema.bytes_max {
         body["bytes_max"] = bytes.into();
     }
+    if let Some(policy) = schema.eviction.name_unless_default() {
+        body["eviction"] = policy.into();
+    }
     if schema.keep_history {
         body["keep_history"] = true.into();
     }

@@ -185,6 +185,8 @@ export interface Alteration {
     keep_history?: boolean;
     /** The size beyond which a redis table evicts keys. `null` removes the bound. */
     bytes_max?: number | null;
+    /** The keys that it evicts. `volatile-lru` spares those without a TTL. */
+    eviction?: "allkeys-lru" | "volatile-lru";
 }
 
 export interface Definition extends Alteration {

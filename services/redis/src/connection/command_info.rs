@@ -1,6 +1,6 @@
 //! `COMMAND` describes the commands to clients and tools.
 
-use tombolo_keyspace::{Command, KeyAccess};
+use tombolo_keyspace::{Command, KeyAccess, check_arity};
 use tombolo_resp::{Bytes, Reply};
 
 use super::commands::{COMMANDS, CommandResult, subcommand, unknown_subcommand};
@@ -43,9 +43,31 @@ pub(super) fn command(arguments: &[Bytes]) -> CommandResult {
         ("list", []) => {
             Ok(Reply::Array(all.iter().map(|command| Reply::bulk(command.name)).collect()))
         }
+        ("getkeys", [_, ..]) => keys_of(find(&arguments[0]), arguments),
         // Without `COMMAND DOCS`, redis-cli shows its own help.
         _ => unknown_subcommand("command", &name),
     }
+}
+
+/// Answers `COMMAND GETKEYS`.
+fn keys_of(info: Option<&CommandInfo>, request: &[Bytes]) -> CommandResult {
+    let info = info.ok_or_else(|| Reply::error("ERR Invalid command specified"))?;
+    // These commands of the connection have their keys where these data commands do.
+    let name = match info.name {
+        "watch" => "exists",
+        "evalsha" | "evalsha_ro" => "eval",
+        name => name,
+    };
+    let command = Command::find(name.as_bytes()).filter(|command| command.takes_keys());
+    let command = command.ok_or_else(|| Reply::error("ERR The command has no key arguments"))?;
+    if check_arity(info.name, info.arity, request).is_err() {
+        return Err(Reply::error("ERR Invalid number of arguments specified for command"));
+    }
+    let keys: Vec<_> = command.keys_of(request).cloned().map(Reply::Bulk).collect();
+    if keys.is_empty() && !command.is_script() {
+        return Err(Reply::error("ERR Invalid arguments specified for command"));
+    }
+    Ok(Reply::Array(keys))
 }
 
 fn describe(&CommandInfo { name, arity, access, keys }: &CommandInfo) -> Reply {

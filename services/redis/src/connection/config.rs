@@ -130,8 +130,13 @@ impl RedisConnection<'_> {
             } else if !value.eq_ignore_ascii_case(present.as_bytes()) {
                 if name.starts_with("maxmemory") {
                     let table = tombolo_redis_executor::table_of(self.client.database);
+                    let option = if name == "maxmemory" {
+                        "--bytes-max SIZE"
+                    } else {
+                        "--bytes-max SIZE --eviction POLICY"
+                    };
                     return refusal(&format!(
-                        "follows the table; run `tombolo tables alter {table} --bytes-max SIZE`"
+                        "follows the table; run `tombolo tables alter {table} {option}`"
                     ));
                 }
                 return refusal(&format!("is '{present}', and a Redis client cannot change it"));

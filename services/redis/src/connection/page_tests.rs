@@ -60,7 +60,7 @@ const OTHERS: [(&str, &str, &str); 16] = [
         "sentinel role",
         "Every region [is a sentinel, and a master while it is ready](redis-server.md#sentinel).",
     ),
-    ("Server", "command", "It has `COUNT`, `INFO` and `LIST`."),
+    ("Server", "command", "It has `COUNT`, `GETKEYS`, `INFO` and `LIST`."),
 ];
 
 #[test]

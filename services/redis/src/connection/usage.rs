@@ -3,8 +3,11 @@
 //! Redis has one `maxmemory`, and here each database has its own. So the answer is that of the connection's database:
 //! a queue beside a cache sees `noeviction`.
 
+use std::sync::Arc;
+
 use tombolo_redis_executor::{DATABASES, error_reply, table_of};
 use tombolo_region::RedisTableSize;
+use tombolo_replication::Schema;
 use tombolo_resp::Bytes;
 
 use super::RedisConnection;
@@ -32,15 +35,23 @@ impl RedisConnection<'_> {
 
     /// Returns the bound of the connection's database, or 0.
     pub(super) fn maxmemory(&self) -> u64 {
-        let name = table_of(self.client.database);
-        let view = self.server.region.view();
-        let is_granted = self.client.context.grants().may_see_definition(name);
-        let table = view.catalog().by_name(name).filter(|_| is_granted);
-        table.and_then(|table| table.shape.schema.bytes_max).unwrap_or(0)
+        self.schema().bytes_max.unwrap_or(0)
     }
 
     pub(super) fn maxmemory_policy(&self) -> &'static str {
-        if self.maxmemory() > 0 { "allkeys-lru" } else { "noeviction" }
+        let schema = self.schema();
+        match schema.bytes_max {
+            Some(_) => schema.eviction.name(),
+            None => schema.eviction.name_unless_default().unwrap_or("noeviction"),
+        }
+    }
+
+    /// Returns the schema of the connection's database, or the default if the client cannot see one.
+    fn schema(&self) -> Arc<Schema> {
+        let name = table_of(self.client.database);
+        let is_granted = self.client.context.grants().may_see_definition(name);
+        let table = self.client.table(name).filter(|_| is_granted);
+        table.map(|table| Arc::clone(&table.shape.schema)).unwrap_or_default()
     }
 
     fn database_sizes(&self) -> Vec<(usize, RedisTableSize)> {

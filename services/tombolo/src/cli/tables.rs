@@ -118,6 +118,9 @@ pub(crate) struct SchemaArgs {
     /// Make a redis table a cache, which evicts its least recently used keys beyond this size, such as 256MiB or 2GB.
     #[arg(long, value_name = "SIZE|none")]
     pub(crate) bytes_max: Option<SizeBound>,
+    /// The keys that a cache evicts: allkeys-lru, the default, or volatile-lru for only those with a TTL.
+    #[arg(long, value_name = "POLICY")]
+    pub(crate) eviction: Option<String>,
     /// Add an index over these JSON pointers, separated by commas or as a JSON array. Repeat it for more.
     /// `/lines/*/sku` leads through an array.
     #[arg(long = "index", value_name = "NAME=/A,/B", value_parser = index)]

@@ -125,7 +125,7 @@ fn alteration(alter: &Alter) -> Result<Value, CliError> {
     }
     if body.is_empty() {
         let detail = "nothing to alter; pass --consistency, --function, --ttl, --index, --drop-index, \
-            --fields, --conflict-retention, --keep-history, --bytes-max, --strategy or a strategy option";
+            --fields, --conflict-retention, --keep-history, --bytes-max, --eviction, --strategy or a strategy option";
         return Err(CliError::Usage { detail: detail.to_owned() });
     }
     Ok(body.into())
@@ -165,6 +165,7 @@ fn print_rows(cx: &mut CommandContext<'_>, tables: &[TableBody]) -> Result<(), C
         "CONFLICT RETENTION",
         "HISTORY",
         "BYTES MAX",
+        "EVICTION",
         "REGIONS",
         "DECLARED HOME",
     ];
@@ -174,6 +175,7 @@ fn print_rows(cx: &mut CommandContext<'_>, tables: &[TableBody]) -> Result<(), C
         .optional("CONFLICT RETENTION")
         .optional("HISTORY")
         .optional("BYTES MAX")
+        .optional("EVICTION")
         .optional("DECLARED HOME");
     for table in tables {
         let TableBody { name, r#type, resolver, consistency, .. } = table;
@@ -186,6 +188,7 @@ fn print_rows(cx: &mut CommandContext<'_>, tables: &[TableBody]) -> Result<(), C
             retention_ms.map(|ms| TimeToLive::Millis(ms).to_string()).unwrap_or_default();
         let history = if table.keep_history { "kept" } else { "" }.to_owned();
         let bound = table.bytes_max.map(|bytes| bytes.to_string()).unwrap_or_default();
+        let eviction = table.eviction.clone().unwrap_or_default();
         let declared_home = table.away_from().unwrap_or_default().to_owned();
         let cells = [
             name,
@@ -198,6 +201,7 @@ fn print_rows(cx: &mut CommandContext<'_>, tables: &[TableBody]) -> Result<(), C
             &retention,
             &history,
             &bound,
+            &eviction,
             &regions,
             &declared_home,
         ];

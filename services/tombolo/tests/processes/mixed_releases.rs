@@ -147,6 +147,17 @@ fn a_token_of_several_grants_waits_for_a_member_of_an_earlier_release() {
 }
 
 #[test]
+fn a_volatile_cache_waits_for_a_member_of_an_earlier_release() {
+    let cluster = start();
+    let a = cluster.at("a");
+    let (_link, answer) = dial_as_b(a, Protocols::SUPPORTED.max - 1);
+    assert!(matches!(answer, Frame::Welcome(_)), "{answer:?}");
+    let definition = json!({"type": "redis", "bytes_max": 1_000, "eviction": "volatile-lru"});
+    let refused = a.call("PUT", "/v1/tables/redis-0", Some(&definition)).expect(503);
+    assert_eq!(refused["detail"], "The request needs a newer release in b; upgrade first");
+}
+
+#[test]
 fn the_calls_that_an_earlier_release_forwards_are_refused_for_now() {
     let cluster = start();
     let (mut link, _) = dial_as_b(cluster.at("a"), OLDEST);

@@ -20,8 +20,10 @@ mod rest;
 mod restore;
 mod scripts;
 mod sentinel;
+mod sort;
 mod streams;
 mod tracking;
+mod volatile;
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -82,6 +84,8 @@ fn start_redis(folder: &Path, options: &[&str]) -> (Process, SocketAddr, RespCli
     let address = free_address();
     let port = address.port();
     let mut command = Command::new("redis-server");
+    // `SORT` follows the locale.
+    command.env("LC_ALL", "C");
     command.args(["--bind", "127.0.0.1", "--save", "", "--port", &port.to_string()]).args(options);
     let mut process = Process::start(command.current_dir(folder), &folder.join("redis.log"));
     while !process.line().contains("Ready to accept connections") {}

@@ -1,6 +1,6 @@
 //! These commands run scripts.
 //!
-//! As in Redis, an error keeps a script's earlier writes. But a script that pops a job and then needs `SORT` would
+//! As in Redis, an error keeps a script's earlier writes. But a script that pops a job and then needs `GEOADD` would
 //! drop every job here, and none in Redis. So a script that fails for lack of something that Redis has writes nothing.
 //! It may catch that error before its first write, to choose another way. If that fails too, it still writes nothing.
 
@@ -24,7 +24,7 @@ const LACKING_COMMANDS: &str = "asking cluster command dump flushall geoadd geod
     georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore hexpire \
     hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime hpttl httl info lastsave lolwut \
     migrate move object pfdebug pfselftest pubsub readonly readwrite restore restore-asking select \
-    slowlog sort sort_ro swapdb";
+    slowlog swapdb";
 
 /// The end of the message about anything lacking.
 const IS_LACKING: &str = "is not supported in scripts; nothing was written by this script";

@@ -44,6 +44,7 @@ enum ActionV1<'a> {
     Expire(WireStamp),
     Update,
     Evict,
+    ExpireEarly(WireStamp),
 }
 
 /// The action, the kind, the deadline and the latest deletion.
@@ -190,6 +191,7 @@ fn check_key(write: &KeyWrite) -> Result<(), FormatViolation> {
         Action::Set(_) => write.kind == Some(Kind::String),
         Action::Delete => true,
         Action::Evict => write.kind.is_none(),
+        Action::ExpireEarly(_) => write.kind.is_some() && write.deadline.is_some(),
         Action::Expire(_) | Action::Update => write.kind.is_some(),
     };
     require(WHAT, fits && write.deadline != Some(0))
@@ -203,6 +205,7 @@ fn encode_key(write: &KeyWrite) -> Result<KeyV1<'_>, EncodeError> {
         Action::Expire(of) => ActionV1::Expire(of.to_wide_bits()),
         Action::Update => ActionV1::Update,
         Action::Evict => ActionV1::Evict,
+        Action::ExpireEarly(of) => ActionV1::ExpireEarly(of.to_wide_bits()),
     };
     Ok((action, write.kind.map(|kind| kind as u8), write.deadline, write.deleted.to_wide_bits()))
 }
@@ -214,6 +217,7 @@ fn decode_key((action, kind, deadline, deleted): KeyV1<'_>) -> Result<KeyWrite, 
         ActionV1::Expire(of) => Action::Expire(HybridTimestamp::from_wide_bits(of)),
         ActionV1::Update => Action::Update,
         ActionV1::Evict => Action::Evict,
+        ActionV1::ExpireEarly(of) => Action::ExpireEarly(HybridTimestamp::from_wide_bits(of)),
     };
     let kind = kind.map(decode_kind).transpose()?;
     let deleted = HybridTimestamp::from_wide_bits(deleted);

@@ -32,6 +32,7 @@ mod strategies;
 mod sub_batches;
 mod texts;
 mod tunnels;
+mod volatile_caches;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -436,7 +437,7 @@ fn every_golden_file_is_checked() {
     let names = names.chain(requests::responses().into_iter().map(|(name, _)| name));
     let names = names.chain(listeners::NAMES).chain([changing_quorums::NAME]).chain(tunnels::NAMES);
     let names = names.chain(protocol_6::NAMES).chain(claims::NAMES);
-    let names = names.chain([declared_home::NAME]);
+    let names = names.chain([declared_home::NAME]).chain(volatile_caches::NAMES);
     let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES).chain(texts::NAMES);
     let names = names.chain(expiry::NAMES).chain([sub_batches::NAME]).chain(sendings::NAMES);
     let names = names.chain(pages::NAMES).chain(redis::NAMES).chain(relative::NAMES);

@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 
 use tombolo_datatypes::redis::KeySize;
 
+use crate::{EvictionPolicy, Schema};
+
 /// Up to this many spans, each new deadline gets its own.
 const EXACT_SPANS: usize = 4_096;
 
@@ -23,6 +25,8 @@ pub struct KeyTotals {
     pub expiring: u64,
     /// The size, as `bytes_max` counts it.
     pub bytes: u64,
+    /// The part of that size which has no deadline.
+    pub persistent_bytes: u64,
     deadline_sum_ms: u128,
 }
 
@@ -33,8 +37,19 @@ impl KeyTotals {
             keys: size.exists.into(),
             expiring: deadline.is_some().into(),
             bytes: size.bytes,
+            persistent_bytes: if size.deadline.is_none() { size.bytes } else { 0 },
             deadline_sum_ms: deadline.unwrap_or(0).into(),
         }
+    }
+
+    /// Returns the size to which evictions shrink these keys: the bound, or the keys that the policy spares if they are
+    /// more. Returns `None` without a bound.
+    pub fn eviction_target(&self, schema: &Schema) -> Option<u64> {
+        let spared_bytes = match schema.eviction {
+            EvictionPolicy::AllKeys => 0,
+            EvictionPolicy::Volatile => self.persistent_bytes,
+        };
+        schema.bytes_max.map(|bytes_max| bytes_max.max(spared_bytes))
     }
 
     /// Returns the mean time that the expiring keys have left.
@@ -47,6 +62,7 @@ impl KeyTotals {
         self.keys += part.keys;
         self.expiring += part.expiring;
         self.bytes += part.bytes;
+        self.persistent_bytes += part.persistent_bytes;
         self.deadline_sum_ms += part.deadline_sum_ms;
     }
 
@@ -54,6 +70,7 @@ impl KeyTotals {
         self.keys = self.keys.saturating_sub(part.keys);
         self.expiring = self.expiring.saturating_sub(part.expiring);
         self.bytes = self.bytes.saturating_sub(part.bytes);
+        self.persistent_bytes = self.persistent_bytes.saturating_sub(part.persistent_bytes);
         self.deadline_sum_ms = self.deadline_sum_ms.saturating_sub(part.deadline_sum_ms);
     }
 }
@@ -159,7 +176,10 @@ mod tests {
         assert!((24_000..=25_001).contains(&tally.advance(1_025_000)));
         tally.add(KeySize { deadline: None, ..size(0) });
         (0..50_000).for_each(|nth| tally.remove(size(nth)));
-        assert_eq!(tally.totals(), KeyTotals { keys: 1, bytes: 1, ..KeyTotals::default() });
+        assert_eq!(
+            tally.totals(),
+            KeyTotals { keys: 1, bytes: 1, persistent_bytes: 1, ..KeyTotals::default() }
+        );
         assert!(tally.spans.is_empty());
     }
 

@@ -17,7 +17,8 @@ fn index() -> Index {
 
 fn index_over(fields: [&str; 2]) -> Index {
     let fields = fields.map(|field| Pointer::parse(field).unwrap().split_at_wildcards()).into();
-    Index { id: IndexId([0; 16]), fields, resolver: ResolverKind::Siblings }
+    let eviction = EvictionPolicy::default();
+    Index { id: IndexId([0; 16]), fields, resolver: ResolverKind::Siblings, eviction }
 }
 
 fn siblings(values: &[&str]) -> ItemState {

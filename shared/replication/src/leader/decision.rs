@@ -317,7 +317,7 @@ pub enum WriteRefusal {
     /// The write breaks the conditions of its grant.
     #[error(transparent)]
     Rule(#[from] RuleViolation),
-    /// Its user may only delete.
+    /// Its client may only delete.
     #[error(transparent)]
     Storage(#[from] StorageRefusal),
     /// The data type refuses the operation.

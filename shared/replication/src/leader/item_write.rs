@@ -99,6 +99,7 @@ impl Leader {
         let is_present = |version: &_| state.has_version(version, horizon);
         let present = (state.context(), &is_present as condition::IsPresent<'_>);
         let version = condition::check(condition, shape.resolver, present, has_version)?;
+        self.check_table_room(table, &operation, &state)?;
         let is_put = matches!(operation, Operation::Put(_) | Operation::Load(_));
         let returns_value = match operation {
             Operation::Put(_) => shape.resolver.ranks_values() || data_type.has_floor(),

@@ -246,6 +246,7 @@ impl Leader {
             deps: Arc::clone(&self.deps),
             horizon: Arc::clone(&self.horizon),
             expired_conflicts: self.expired_conflicts.clone(),
+            full_tables: self.full_tables.clone(),
             ..*self
         })
     }

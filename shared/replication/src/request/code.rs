@@ -128,6 +128,7 @@ impl From<&WriteRefusal> for ErrorCode {
             R::Rule(_) => Self::RuleViolated,
             R::Storage(StorageRefusal::Quota { .. }) => Self::QuotaExceeded,
             R::Storage(StorageRefusal::DiskReserve) => Self::StorageFull,
+            R::Storage(StorageRefusal::TableFull) => Self::TableFull,
             R::Operation(error) => error.into(),
         }
     }

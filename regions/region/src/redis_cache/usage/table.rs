@@ -55,7 +55,7 @@ impl TableUsage {
     }
 
     pub(super) fn redefine(&mut self, definition: &Arc<TableDefinition>, members: usize) {
-        if self.definition.shape.schema.bytes_max != definition.shape.schema.bytes_max {
+        if self.definition.shape.schema != definition.shape.schema {
             self.duty.postpone();
         }
         self.definition = Arc::clone(definition);
@@ -66,10 +66,16 @@ impl TableUsage {
         self.count.is_none()
     }
 
+    /// True if the keys that it may not evict exceed its bound. Keys that are not counted yet can only add to them.
+    pub(super) fn is_full(&self) -> bool {
+        let schema = &self.definition.shape.schema;
+        self.tally.totals().eviction_target(schema) > schema.bytes_max
+    }
+
     /// Returns `None` if the table has no bound.
     pub(crate) fn fill(&self) -> Option<CacheFill> {
         Some(CacheFill {
-            bytes_max: self.definition.shape.schema.bytes_max?,
+            bytes_max: self.tally.totals().eviction_target(&self.definition.shape.schema)?,
             bytes: self.is_counted().then(|| self.tally.totals().bytes),
             regions: self.writing_regions,
         })

@@ -18,7 +18,7 @@ use crate::problem::TableComparison;
 use crate::request::definition::{self, alteration, strategy};
 
 /// The members of a definition that have one value.
-const SETTINGS: [&str; 9] = [
+const SETTINGS: [&str; 10] = [
     "type",
     "resolver",
     "function",
@@ -27,6 +27,7 @@ const SETTINGS: [&str; 9] = [
     "ttl_ms",
     "conflict_retention_s",
     "bytes_max",
+    "eviction",
     "keep_history",
 ];
 
@@ -155,6 +156,7 @@ impl Sides<'_> {
             "strategy" if self.has_strategy_but_for_home() => Action::Keep,
             "strategy" | "consistency" => manual("affects guarantees and availability"),
             "function" => manual("affects the values of contested items"),
+            "eviction" if !requested.is_null() => manual("can make the table refuse writes"),
             "ttl_ms" | "bytes_max" if requested.is_null() => Action::Patch,
             _ if grows || *requested == true => Action::Patch,
             _ => manual("can discard data"),

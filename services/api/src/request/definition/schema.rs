@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 use tombolo_datatypes::{Fields, FieldsError, Pointer};
 use tombolo_replication::request::{ErrorCode, Ttl};
 use tombolo_replication::{
-    FunctionName, IndexDefinition, Schema, SchemaError, TableName, TableShape,
+    EvictionPolicy, FunctionName, IndexDefinition, Schema, SchemaError, TableName, TableShape,
 };
 
 use super::{bad, object_of, text_of};
@@ -24,6 +24,7 @@ pub(super) struct SchemaChange {
     function: Option<FunctionName>,
     conflict_retention: NumberChange,
     bytes_max: NumberChange,
+    eviction: Option<EvictionPolicy>,
     keep_history: Option<bool>,
 }
 
@@ -84,6 +85,7 @@ impl SchemaChange {
             function,
             conflict_retention,
             bytes_max,
+            eviction: members.get("eviction").map(eviction).transpose()?,
             keep_history,
         })
     }
@@ -98,6 +100,7 @@ impl SchemaChange {
         }
         self.conflict_retention.apply(&mut schema.conflict_retention_s);
         self.bytes_max.apply(&mut schema.bytes_max);
+        schema.eviction = self.eviction.unwrap_or(schema.eviction);
         schema.keep_history = self.keep_history.unwrap_or(schema.keep_history);
         schema.function = self.function.clone().or(schema.function);
         for (name, index) in self.indexes.iter().flatten() {
@@ -118,6 +121,15 @@ impl SchemaChange {
         schema.check(shape)?;
         Ok(schema)
     }
+}
+
+/// Parses the member `eviction`. Null stands for the default.
+fn eviction(member: &Value) -> Result<EvictionPolicy, Problem> {
+    if member.is_null() {
+        return Ok(EvictionPolicy::default());
+    }
+    let policy = EvictionPolicy::ALL.into_iter().find(|policy| member == policy.name());
+    policy.ok_or_else(|| bad(r#"`eviction` must be "allkeys-lru" or "volatile-lru""#))
 }
 
 /// Parses the member `fields`.

@@ -124,6 +124,8 @@ fn each_bad_schema_or_group_gets_its_code_and_names_the_place() {
         (member(r#""bytes_max":"1gb""#), "bad_definition", "`bytes_max`"),
         (member(r#""bytes_max":1125899906842625"#), "bad_definition", "1125899906842624"),
         (member(r#""bytes_max":1000"#), "schema_mismatch", "only a `redis` table"),
+        (member(r#""eviction":"volatile-lru""#), "schema_mismatch", "only a `redis` table"),
+        (member(r#""eviction":"noeviction""#), "bad_definition", "`eviction`"),
         (member(r#""indexes":[]"#), "bad_definition", "`indexes`"),
         (member(r#""indexes":{"A":null}"#), "bad_definition", "\"A\""),
         (member(r#""indexes":{"a":{}}"#), "bad_definition", "`indexes.a`"),

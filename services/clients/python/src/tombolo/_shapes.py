@@ -198,6 +198,8 @@ class Definition(TypedDict, total=False):
     keep_history: bool
     # The size beyond which a redis table evicts keys. None removes the bound.
     bytes_max: int | None
+    # The keys that it evicts. "volatile-lru" spares those without a TTL.
+    eviction: Literal["allkeys-lru", "volatile-lru"]
 
 
 class Table(Definition):

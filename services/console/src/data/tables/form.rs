@@ -15,7 +15,7 @@ use crate::data::{Choice, choices};
 use crate::error::Error;
 use crate::time::field::duration;
 
-const DEFINITION: [&str; 4] = ["type", "resolver", "function", "consistency"];
+const DEFINITION: [&str; 5] = ["type", "resolver", "function", "consistency", "eviction"];
 const LEADER_FOLLOWER: [&str; 5] = ["home", "group", "acks", "followers", "failover_after_ms"];
 const QUORUM: [&str; 4] = ["preset", "w", "r", "ordered"];
 
@@ -92,6 +92,7 @@ impl TableForm {
             "acks" => "async semi_sync sync",
             "preset" => "balanced write_heavy read_heavy",
             "ordered" => "true false",
+            "eviction" => "allkeys-lru volatile-lru",
             _ => "eventual read_your_writes monotonic_reads session bounded quorum strong",
         };
         choices(words.split(' '), self.get(name))

@@ -63,7 +63,7 @@ pub(super) fn effects(
         Action::Delete if key.kind.is_some() => effects.push(ExportedEffect::new("delete")),
         Action::Delete | Action::Expire(_) | Action::Update => {}
         // No client has asked for it.
-        Action::Evict => return Ok(Vec::new()),
+        Action::Evict | Action::ExpireEarly(_) => return Ok(Vec::new()),
     }
     let spared = delta.clears.as_ref().map(|clearing| &clearing.spared);
     if spared == Some(&Spared::Nothing) && effects.is_empty() && key.kind.is_some() {

@@ -32,7 +32,9 @@ pub(super) fn from_options(
     let indexes = (!indexes.is_empty()).then(|| ("indexes".to_owned(), indexes.into()));
     let function = options.function.as_deref();
     let resolver = options.resolver.as_deref().or(function.map(|_| "custom"));
-    let names = [("resolver", resolver), ("function", function)].into_iter();
+    let names =
+        [("resolver", resolver), ("function", function), ("eviction", options.eviction.as_deref())]
+            .into_iter();
     let names = names.filter_map(|(member, name)| Some((member.to_owned(), name?.into())));
     Ok(names.chain(ttl).chain(retention).chain(history).chain(bound).chain(indexes).collect())
 }

@@ -67,7 +67,7 @@ fn a_script_has_all_that_redis_offers_or_writes_nothing() {
             scripts.push(format!("redis.call('{name}')"));
         }
     }
-    assert!(scripts.contains(&"redis.call('sort')".to_owned()));
+    assert!(scripts.contains(&"redis.call('geoadd')".to_owned()));
     for script in scripts {
         let (reply, is_kept) = run_on_job(&mut own, &after_pop(&script));
         assert!(reply == "present" || is_kept && reply.contains(LACKING), "{script}: {reply}");
@@ -81,7 +81,7 @@ fn a_script_can_catch_a_lack_only_before_it_writes() {
     for (attempt, name) in [
         ("pcall(function() return loadstring('') end)", "The Lua global 'loadstring'"),
         ("pcall(redis.acl_check_cmd, 'GET')", "The Lua function 'redis.acl_check_cmd'"),
-        ("redis.pcall('sort', 's')", "The command 'SORT'"),
+        ("redis.pcall('geoadd', 's')", "The command 'GEOADD'"),
     ] {
         let refused = (format!("ERR {name} {LACKING}"), true);
         assert_eq!(run_on_job(&mut client, &after_pop(attempt)), refused);

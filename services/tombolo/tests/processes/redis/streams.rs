@@ -65,6 +65,27 @@ fn an_entry_wakes_every_reader_and_one_consumer_in_another_region() {
 }
 
 #[test]
+fn the_expiry_of_a_stream_wakes_its_consumers_in_every_region() {
+    let mut cluster = start();
+    // The stream expires there while the home still has it.
+    cluster.at("b").set_clock(200);
+    cluster.at_mut("b").restart();
+    define_with_home(&cluster, 0, "async");
+    let mut writer = RespClient::to(cluster.at("a"));
+    assert_eq!(writer.ask("XGROUP CREATE s g $ MKSTREAM; EXPIRE s 900; WAIT 2 0"), "OK; 1; 2");
+    let consumers = cluster.all().map(|region| {
+        let mut consumer = RespClient::to(region);
+        consumer.tell("XREADGROUP GROUP g ann BLOCK 0 STREAMS s >");
+        await_blocked(region, 1);
+        consumer
+    });
+    writer.ask("PEXPIRE s 400");
+    for mut consumer in consumers {
+        assert_eq!(consumer.next_text(), "UNBLOCKED the stream key no longer exists");
+    }
+}
+
+#[test]
 fn a_stranded_delivery_leaves_an_entry_with_one_owner() {
     let cluster = start();
     define_with_home(&cluster, 0, "async");

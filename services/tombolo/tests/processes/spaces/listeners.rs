@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::json;
 use tombolo_settings::Settings;
 
-use super::create;
+use super::{await_ready, await_space, create, put_space};
 use crate::support::{
     Distance, LocalCluster, RegionClient, RespClient, eventually, free_address, item,
     listen_for_redis,
@@ -83,6 +83,21 @@ fn a_redis_home_outside_a_space_stands_for_its_first_member() {
     eventually("c knows the database", || connect("c").ask("GET lock") == "b");
     assert_eq!(connect("c").ask("SET lock c NX"), "nil");
     assert_eq!(b.get("/v1/tables/redis-0")["strategy"]["home"], "b");
+
+    // Once the named region has joined, it is the home of the new databases only.
+    put_space(cluster.at("b"), "eu", &json!({"regions": ["c", "b", "a"]}));
+    for region in cluster.all() {
+        await_space(region, "eu", "/state", "active");
+        await_ready(region, "eu");
+    }
+    for (name, reply) in [("c", "OK; OK"), ("b", "OK; nil"), ("a", "OK; nil")] {
+        eventually("the lock has one holder", || {
+            connect(name).ask("SELECT 1; SET lock x NX") == reply
+        });
+    }
+    let homes = [0, 1]
+        .map(|database| b.get(&format!("/v1/tables/redis-{database}"))["strategy"]["home"].clone());
+    assert_eq!(homes, ["b", "a"]);
 }
 
 /// No prefix that is almost right may reach the table of `default`.

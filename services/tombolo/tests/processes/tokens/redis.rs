@@ -67,6 +67,35 @@ fn a_redis_client_has_the_rights_of_its_token_until_that_is_revoked() {
 }
 
 #[test]
+fn the_patterns_of_sort_reach_only_granted_keys() {
+    let cluster = start_alone(&listen_for_redis);
+    let a = cluster.at("a");
+    let grants = json!([
+        {"scopes": ["read", "write"], "key_prefix": "ann:"},
+        {"scopes": ["read"], "key_prefix": "public:"},
+    ]);
+    let token = issue(a, &json!({"name": "ann", "grants": grants}));
+    let [mut ann, mut other] = [a; 2].map(RespClient::to);
+    other.ask(&format!("AUTH {}; SET bob:1 7; HSET bob:h1 f 7; SET public:1 9", create(a, "all")));
+    ann.ask(&format!("AUTH {token}; RPUSH ann:ids 1 2; RPUSH ann:names bob:1; SET ann:2 x"));
+    assert_eq!(ann.ask("SORT ann:ids BY public:* GET # GET ann:*"), "[2 x 1 nil]");
+    for line in [
+        "SORT ann:ids BY bob:*",
+        "SORT_RO ann:ids GET bob:*",
+        "SORT_RO ann:ids GET bob:missing*",
+        "SORT_RO ann:ids BY bob:h*->f",
+        "SORT_RO ann:names BY nosort GET *",
+        "SORT ann:ids GET bob:* STORE ann:copy",
+        "SORT ann:ids STORE bob:copy",
+        "SORT ann:ids STORE public:copy",
+        "EVAL return(redis.pcall('SORT','ann:ids','GET','bob:*')) 0",
+    ] {
+        assert!(ann.ask(line).starts_with("NOPERM"), "{line}");
+    }
+    assert_eq!(other.ask("KEYS *copy"), "[]");
+}
+
+#[test]
 fn a_confined_token_reaches_only_its_own_connections_and_shard_channels() {
     let cluster = start_alone(&listen_for_redis);
     let a = cluster.at("a");

@@ -24,7 +24,7 @@ const STREAM_HEADER_BYTES_MAX: usize = 256;
 pub struct Edit {
     /// True if the state has expired, with its conflicts.
     pub(super) has_expired: bool,
-    /// True if it expires by an eviction.
+    /// True if the edit is an eviction. It has either expired, or sets the deadline.
     pub(super) evicts: bool,
     /// True if the key is deleted or set before the elements change.
     pub(super) clears: bool,

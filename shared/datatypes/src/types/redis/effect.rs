@@ -21,7 +21,7 @@ pub struct KeyFacts {
 pub struct KeyEffect {
     /// The key before, if it existed.
     pub before: Option<KeyFacts>,
-    /// The key after, if it exists.
+    /// The key after, if it exists. An evicted key does not, even if it still holds its data.
     pub after: Option<KeyFacts>,
     /// True if an eviction has removed it.
     pub is_evicted: bool,
@@ -36,7 +36,7 @@ impl DataType {
 
 impl KeyFacts {
     fn of(state: &ItemState) -> Option<Self> {
-        let key = state.redis()?;
+        let key = state.redis().filter(|key| !key.expires_early())?;
         Some(Self { kind: key.kind()?, deadline: key.deadline() })
     }
 }
@@ -67,7 +67,9 @@ impl KeyEffect {
         let Some(new) = after.redis() else { return Vec::new() };
         let Some(kind) = new.kind() else { return Vec::new() };
         let absent = RedisState::default();
-        let old = before.and_then(ItemState::redis).filter(|old| old.kind() == Some(kind));
+        let old = before
+            .and_then(ItemState::redis)
+            .filter(|old| old.kind() == Some(kind) && !old.expires_early());
         let comparison = Comparison { old: old.unwrap_or(&absent), new };
         if kind == Kind::String && comparison.is_set() {
             return vec!["set"];

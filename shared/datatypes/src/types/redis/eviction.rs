@@ -2,10 +2,13 @@
 //! that a conflict.
 //!
 //! So an *eviction* only removes the writes that its author has seen, lost ones too. It leaves no stamp of a deletion.
+//!
+//! A concurrent `PERSIST` carries no data, and so could not keep a key that was removed. Where it must, the eviction is
+//! an *early expiry*: it only moves the deadline, and the sweep removes the data later.
 
 use std::sync::Arc;
 
-use super::{Action, Draft, Edit, Kind, LeafRole};
+use super::{Action, Draft, Edit, Kind, LeafRole, RedisState};
 use crate::{
     Content as _, DataType, Delta, DeltaBody, ItemHead, ItemState, Operation, Path, Presence,
 };
@@ -41,30 +44,56 @@ impl Operation {
     pub fn eviction() -> Self {
         Self::Redis(Arc::new(Edit { has_expired: true, evicts: true, ..Edit::default() }))
     }
+
+    /// Returns the eviction that lets a Redis key expire at `at_ms`. It is valid on any state in which the key exists.
+    pub fn early_expiry(at_ms: u64) -> Self {
+        let deadline = Some(at_ms);
+        Self::Redis(Arc::new(Edit {
+            sets_deadline: true,
+            deadline,
+            evicts: true,
+            ..Edit::default()
+        }))
+    }
 }
 
 impl Delta {
     /// The first protocol that reads an eviction.
     pub const EVICTION_PROTOCOL_MIN: u8 = 5;
 
-    /// True if it evicts a Redis key.
+    /// The first protocol that reads an early expiry.
+    pub const EARLY_EXPIRY_PROTOCOL_MIN: u8 = 6;
+
+    /// True if it evicts a Redis key, in either way.
     pub fn is_eviction(&self) -> bool {
-        let DeltaBody::Redis(delta) = &self.body else { return false };
-        delta.key.as_ref().is_some_and(|write| write.action == Action::Evict)
+        matches!(self.key_action(), Some(Action::Evict | Action::ExpireEarly(_)))
+    }
+
+    /// True if it evicts a Redis key by its deadline.
+    pub fn is_early_expiry(&self) -> bool {
+        matches!(self.key_action(), Some(Action::ExpireEarly(_)))
+    }
+
+    fn key_action(&self) -> Option<&Action> {
+        let DeltaBody::Redis(delta) = &self.body else { return None };
+        delta.key.as_ref().map(|write| &write.action)
     }
 }
 
 impl ItemState {
-    /// True if a Redis key is gone, and its latest write is an eviction.
+    /// True if a Redis key is gone and its latest write is an eviction, or if it has expired early.
     pub fn is_evicted(&self) -> bool {
         let latest =
             self.redis().filter(|key| key.kind().is_none()).and_then(|key| key.root.latest());
         latest.is_some_and(|entry| entry.value.action == Action::Evict)
+            || self.redis().is_some_and(RedisState::expires_early)
     }
 
-    /// Measures a Redis key whose name has `name_bytes`.
+    /// Measures a Redis key whose name has `name_bytes`. One that has expired early has no size, whatever the time.
     pub fn key_size(&self, name_bytes: usize) -> KeySize {
-        let Some(key) = self.redis() else { return KeySize::default() };
+        let Some(key) = self.redis().filter(|key| !key.expires_early()) else {
+            return KeySize::default();
+        };
         let values: usize = key.root.iter().map(|entry| entry.value.json_bytes()).sum();
         let data_bytes = values + key.elements.cells.present_bytes(Presence::Added);
         let exists = key.kind().is_some();
@@ -84,6 +113,7 @@ impl ItemState {
 
 impl ItemHead {
     /// Works like [`ItemState::key_size`]. Returns `None` if the key may hold strings, which a head does not measure.
+    /// A key that has expired early counts until its deadline.
     pub fn key_size(&self, name_bytes: usize) -> Option<KeySize> {
         if self.redis_kind? == Kind::String || self.is_contested {
             return None;

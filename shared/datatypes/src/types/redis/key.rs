@@ -96,7 +96,16 @@ impl RedisState {
 
     /// True if `entry` sets the deadline of a key of `kind`. One that has missed the winning `SET` does not.
     pub(super) fn sets_deadline(&self, entry: &CellEntry<KeyWrite>, kind: Kind) -> bool {
-        let Action::Expire(set_stamp) = entry.value.action else { return false };
+        let set_stamp = match entry.value.action {
+            Action::Expire(stamp) => stamp,
+            // After a deletion that the eviction has missed, the key is a new one, and may have no deadline.
+            Action::ExpireEarly(stamp) if entry.value.deleted == self.deleted() => stamp,
+            Action::ExpireEarly(_)
+            | Action::Set(_)
+            | Action::Delete
+            | Action::Update
+            | Action::Evict => return false,
+        };
         if !entry.is_in_effect() || entry.value.kind != Some(kind) {
             return false;
         }
@@ -104,6 +113,15 @@ impl RedisState {
             Some(winner) => winner.stamp == set_stamp,
             None => entry.stamp > self.deleted(),
         }
+    }
+
+    /// True if the key has the deadline that an eviction gave it.
+    pub(super) fn expires_early(&self) -> bool {
+        self.root.all().any(|entry| {
+            matches!(entry.value.action, Action::ExpireEarly(_))
+                && self.kind().is_some_and(|kind| self.sets_deadline(entry, kind))
+                && entry.value.deadline == self.deadline()
+        })
     }
 
     /// Returns the time at which the key expires, in ms since 1970. A deleted key has that of its lost values.

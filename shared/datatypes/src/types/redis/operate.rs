@@ -104,11 +104,12 @@ impl RedisState {
         let touched = packed(touched);
         let action = match &edit.string {
             Some(value) => Action::Set(value.clone()),
-            None if edit.evicts => Action::Evict,
+            None if edit.evicts && kept.is_none() => Action::Evict,
             None if edit.clears => Action::Delete,
             None if edit.sets_deadline => {
                 let winner = kept.and_then(|kind| self.winner_as(kind));
-                Action::Expire(winner.map(|winner| winner.stamp).unwrap_or_default())
+                let stamp = winner.map(|winner| winner.stamp).unwrap_or_default();
+                if edit.evicts { Action::ExpireEarly(stamp) } else { Action::Expire(stamp) }
             }
             None => Action::Update,
         };
@@ -116,7 +117,8 @@ impl RedisState {
             if action == Action::Delete { HybridTimestamp::default() } else { self.deleted() };
         // The format has no deadline 0.
         let deadline = edit.deadline.map(|at_ms| at_ms.max(1));
-        let key = Some(Box::new(KeyWrite { action, kind: edit.kind, deadline, deleted }));
+        let kind = if edit.evicts { kept } else { edit.kind };
+        let key = Some(Box::new(KeyWrite { action, kind, deadline, deleted }));
         Ok(Delta::new(self.replaced_by(edit, kept), RedisDelta { key, clears, touched }.into()))
     }
 

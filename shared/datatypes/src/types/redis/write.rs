@@ -62,6 +62,9 @@ pub enum Action {
     Update,
     /// It removes what its author has seen, to make room. It beats no other write.
     Evict,
+    /// It evicts the key by its deadline, so that a concurrent write can still keep the data. The stamp is as in
+    /// [`Self::Expire`].
+    ExpireEarly(HybridTimestamp),
 }
 
 /// One change's write to a leaf.

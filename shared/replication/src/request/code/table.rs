@@ -409,6 +409,9 @@ error_codes! {
     StorageFull("storage_full", 507, NotApplied, Transient, "The region's disk is full")
         meaning: "The disk is full, or only the [reserve](quotas.md#the-reserve-of-the-disk) is left that users may not fill."
         remedy: "[Free space](../operating/full-disk.md), or write to another region."
+    TableFull("table_full", 507, NotApplied, Final, "The table is full")
+        meaning: "The keys without a TTL exceed the `bytes_max` of a table with [`volatile-lru`](redis.md#evicting-only-keys-with-a-ttl)."
+        remedy: "Delete keys, give them a TTL, or raise the bound."
     StorageUnavailable("storage_unavailable", 503, NotApplied, Transient, "The region's database is unavailable")
         meaning: "The region's database is unreachable, or no node holds its lease. `detail` has the cause."
         remedy: "Retry, or ask another region."

@@ -71,6 +71,7 @@ fn operation(region: &Region, script: &str) -> Operation {
         "restore" => SettleAction::Restore,
         "undo" => SettleAction::Undo,
         "evict" => return Operation::eviction(),
+        "expire early" => return Operation::early_expiry(region.wall_ms),
         _ => return drafted(region, script).into_operation().unwrap(),
     };
     let conflicts = ResolverKind::Merge.resolver().all_conflicts(&region.state);
@@ -92,6 +93,32 @@ fn an_eviction_leaves_exactly_the_concurrent_writes() {
     race("HSET f 1; EXPIRE 50", "HSET g 2", "evict").shows("{g:2} until 1051");
     race("SET a", "EXPIRE 50", "evict").shows("nil");
     race("", "SET a", "SET b").then("evict", "evict").shows("nil");
+}
+
+#[test]
+fn an_early_expiry_spares_a_key_that_loses_its_deadline_meanwhile() {
+    for (before, write, expected) in [
+        ("SET a; EXPIRE 50", "PERSIST", "a"),
+        ("SET a; EXPIRE 50", "SET b", "b"),
+        ("INCR 2; EXPIRE 50", "PERSIST", "2"),
+        ("INCR 2; EXPIRE 50", "DEL, INCR 3", "3"),
+        ("HSET f 1; EXPIRE 50", "PERSIST, HSET g 2", "{f:1,g:2}"),
+        ("HSET f 1; EXPIRE 50", "DEL; HSET g 2", "{g:2}"),
+    ] {
+        for pair in [race(before, write, "expire early"), race(before, "expire early", write)] {
+            assert!(!pair.shows(expected).0[0].state.is_evicted(), "{before}, {write}");
+        }
+    }
+}
+
+#[test]
+fn an_early_expiry_takes_the_earlier_writes_to_elements_with_it() {
+    let before = "HSET f 1; EXPIRE 50";
+    let pair = race(before, "HSET g 2", "expire early").shows("{f:1,g:2} until 1003");
+    assert!(pair.0[0].state.is_evicted());
+    assert_eq!(pair.0[0].state.key_size(1).bytes, 0);
+    let pair = race(before, "expire early", "HSET g 2").shows("{f:1,g:2} until 1051");
+    assert!(!pair.0[0].state.is_evicted());
 }
 
 #[test]

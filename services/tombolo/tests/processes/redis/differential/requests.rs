@@ -123,6 +123,8 @@ const EXACT: &[&str] = &[
     "xinfo groups,STREAM|consumers,STREAM,GROUP",
     "xinfo stream STREAM full|full,count,INDEX|x~",
     "flushdb async|x|sync,x|x,x",
+    "sort|sort_ro|sort_ro LIST|ZSET|SET|KEY alpha~ desc|asc~ LIMIT|x|limit,1~ get,#|get,*|get,h*->a~",
+    "sort LIST|ZSET|SET alpha|by,none~ desc~ LIMIT~ get,#|get,s*~ store,LIST|store,KEY",
 ];
 
 fn rule(name: &str) -> Option<&'static str> {
