@@ -37,7 +37,7 @@ pub(crate) struct ClientConnection {
     pub(crate) is_tls: bool,
     /// Counts the connection for the last principal that used it, if that has a limit.
     pub(crate) counted: RefCell<Option<OpenConnection>>,
-    /// That principal, if it is a user.
+    /// The last principal, if it is a user.
     pub(crate) user: RefCell<Option<UserId>>,
     /// Set if another node of this region has opened the connection for a client.
     pub(crate) relayed: OnceCell<Relayed>,

@@ -18,6 +18,7 @@ use super::parameters::{self, Param};
 use super::{changes, examples, problems, schemas};
 use crate::data::changes::EVENT_STREAM;
 use crate::http::route::{ListenerKind, Route, Rule, Verb};
+use crate::request::body::FORM;
 
 const ABOUT: &str = "\
 Tombolo is a geo-replicated store with multi-leader, leader-follower and quorum tables. Every route that \
@@ -112,8 +113,10 @@ fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
         described = described.parameter(parameter.describe());
     }
     if let Some(BodySpec { meaning, media, schema }) = operation.body {
+        // A form without fields is an empty body.
+        let required = if media == [FORM] { Required::False } else { Required::True };
         let mut body =
-            RequestBodyBuilder::new().description(Some(meaning)).required(Some(Required::True));
+            RequestBodyBuilder::new().description(Some(meaning)).required(Some(required));
         for media in media {
             let schema = if *media == MERGE_PATCH { "MergePatch" } else { schema };
             body = body.content(*media, content(schema));
