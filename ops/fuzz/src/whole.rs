@@ -34,6 +34,6 @@ fn plan_write(text: &str, data_type: DataType) -> Result<(), LineError> {
     let Ok(shape) = parse_definition(definition.as_bytes(), &[]) else {
         unreachable!("{definition} is a definition");
     };
-    line.check_values(&shape, 32)?;
+    line.check_values(&shape, 32, 32)?;
     line.into_write(&shape, None, 0).map(drop)
 }

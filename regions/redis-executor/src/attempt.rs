@@ -98,8 +98,7 @@ impl PipelineJob {
                 run(scripts.memory_bytes)
             }
         };
-        let value_bytes_max = self.executor.region.settings().http.value_bytes_max;
-        let limits = BudgetLimits { value_bytes_max, steps, bytes };
+        let limits = BudgetLimits { value_bytes_max: self.executor.string_bytes_max, steps, bytes };
         let declared = if let RowSource::Leader { declared, .. } = source { declared } else { &[] };
         let reads_locally = matches!(source, RowSource::Worker(view) if !view.is_remote());
         let mut store = AttemptStore::new(self, source, store_work);

@@ -36,15 +36,22 @@ pub(crate) fn abort(error: impl Into<RequestError>) -> Abort {
     Abort::Failed(error_reply(error))
 }
 
-/// Tells the client of a command that was too large how to do the same in parts.
+/// Tells the client of a unit that was too large how to do the same in parts.
 pub(crate) fn with_remedy(error: Reply, unit: &Unit) -> Reply {
-    let (Reply::Error(line), Unit::One(invocation)) = (&error, unit) else { return error };
-    let remedy = match invocation.command.name {
-        "rename" | "renamenx" => "renaming copies the key, so move its elements in parts",
-        "hgetall" | "hkeys" | "hvals" => "use HSCAN",
-        "smembers" => "use SSCAN",
-        name if name.contains("pop") => "use a smaller count",
-        name if name.contains("range") || name == "ltrim" => "use several smaller ranges",
+    let Reply::Error(line) = &error else { return error };
+    let deletes = unit.commands().any(|command| matches!(command.name, "del" | "unlink"));
+    let remedy = match unit {
+        _ if unit.has_script() => "give each call of the script a part of the work",
+        Unit::One(invocation) => match invocation.command.name {
+            "rename" | "renamenx" => "renaming copies the key, so move its elements in parts",
+            "hgetall" | "hkeys" | "hvals" => "use HSCAN",
+            "smembers" => "use SSCAN",
+            "get" | "getdel" | "getex" | "getset" => "read the string in parts, with GETRANGE",
+            name if name.contains("pop") => "use a smaller count",
+            name if name.contains("range") || name == "ltrim" => "use several smaller ranges",
+            _ => return error,
+        },
+        _ if deletes => "outside a transaction, DEL and UNLINK take any number of keys",
         _ => return error,
     };
     Reply::error(format!("{line}; {remedy}"))

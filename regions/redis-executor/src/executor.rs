@@ -53,6 +53,7 @@ pub struct Executor {
     pub(crate) cursor_names: CursorNames,
     pub(crate) turns: BackgroundTurns,
     pub(crate) held_items_limits: HeldItemsLimits,
+    pub(crate) string_bytes_max: usize,
     pub(crate) latest_sendings: Mutex<LatestSendings>,
 }
 
@@ -79,6 +80,7 @@ impl Executor {
         let cursors = Cursors::default();
         let cursor_names = CursorNames::default();
         let held_items_limits = region.settings().held_items_limits();
+        let string_bytes_max = region.settings().redis_string_bytes_max();
         let forwarded_scripts = ScriptCache::new(region.memory());
         Arc::new(Self {
             region,
@@ -92,6 +94,7 @@ impl Executor {
             cursor_names,
             turns,
             held_items_limits,
+            string_bytes_max,
             latest_sendings: Mutex::default(),
         })
     }
@@ -99,6 +102,11 @@ impl Executor {
     /// Sets the listener for the events of commands. Only the first call has an effect.
     pub fn set_listener(&self, listener: Arc<dyn CommandListener>) {
         self.listener.get_or_init(|| listener);
+    }
+
+    /// Returns the longest string, element or argument.
+    pub fn string_bytes_max(&self) -> usize {
+        self.string_bytes_max
     }
 
     /// Returns the permits that a command needs to run on a blocking thread.

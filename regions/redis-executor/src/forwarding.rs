@@ -7,6 +7,7 @@ use core::sync::atomic::Ordering;
 use std::sync::Arc;
 
 use tombolo_causality::VersionVector;
+use tombolo_datatypes::ItemLimits;
 use tombolo_keyspace::Command;
 use tombolo_protocol::{ItemRequest, ItemResponse, RedisMessage};
 use tombolo_region::{Client, ClientContext, ForwardReply, ForwardRequest, RequestError};
@@ -80,6 +81,19 @@ impl Executor {
         } else if let Some(table) = view.catalog().by_name(table_of(database))
             && table.shape.strategy.home().is_some()
             && (sorts || NEWER_COMMANDS.split(' ').any(|name| name == command.name))
+        {
+            return Err(self.region.upgrade_needed(protocol_min));
+        }
+        Ok(())
+    }
+
+    /// Refuses a long argument while a member is older. Such a home would refuse one command, and run the rest of its
+    /// transaction.
+    pub fn check_lengths(&self, request: &[Bytes]) -> Result<(), RequestError> {
+        let bytes_max = self.region.settings().http.value_bytes_max;
+        let protocol_min = ItemLimits::LONG_STRINGS_PROTOCOL_MIN;
+        if request.iter().any(|argument| argument.len() > bytes_max)
+            && !self.region.view().catalog().gate().allows(protocol_min)
         {
             return Err(self.region.upgrade_needed(protocol_min));
         }

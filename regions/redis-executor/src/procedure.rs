@@ -208,8 +208,10 @@ fn write(
     };
     let reply = if let Some(protocol_min) = refusal.missing_protocol() {
         error_reply(recorder.job.executor.region.upgrade_needed(protocol_min))
-    } else if let (WriteRefusal::Operation(OperationError::TooLarge { .. }), [unit]) =
-        (refusal, units)
+    } else if let (
+        WriteRefusal::Operation(OperationError::TooLarge { .. }) | WriteRefusal::TooManyKeys { .. },
+        [unit],
+    ) = (refusal, units)
     {
         with_remedy(error_reply(error), unit)
     } else {

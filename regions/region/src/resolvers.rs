@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use tombolo_actors::{Actors, RequestError, SubmitError};
-use tombolo_datatypes::{ItemState, JsonText};
+use tombolo_datatypes::{ItemState, JsonText, WriteId};
 use tombolo_memory::Account;
 use tombolo_replication::request::{Item, ItemValue};
 use tombolo_replication::{Digest, ItemKey};
@@ -116,8 +116,7 @@ impl Resolvers {
         let now_ms = expiry_ms.unwrap_or_else(|| self.actors.data().expiry_ms_for(state));
         let resolver = table.shape.resolver;
         // Otherwise each push to a long queue would send the whole queue to every consumer.
-        if let Some((summary, written)) =
-            state.summary_above(self.actors.settings().items.item_bytes_max)
+        if let Some((summary, written)) = self.feed_summary(state)
             && !resolver.resolver().is_expired(state, now_ms)
         {
             let value = Some(ItemValue::Json(summary, written));
@@ -133,7 +132,11 @@ impl Resolvers {
 
     /// Returns the [`rendering_bytes`] of [`Self::feed_item`].
     pub fn feed_rendering_bytes(&self, state: Option<&ItemState>) -> usize {
-        let bytes_max = self.actors.settings().items.item_bytes_max;
-        state.filter(|state| state.summary_above(bytes_max).is_none()).map_or(0, rendering_bytes)
+        state.filter(|state| self.feed_summary(state).is_none()).map_or(0, rendering_bytes)
+    }
+
+    fn feed_summary(&self, state: &ItemState) -> Option<(JsonText, WriteId)> {
+        let settings = self.actors.settings();
+        state.summary_above(settings.items.item_bytes_max, settings.http.value_bytes_max)
     }
 }

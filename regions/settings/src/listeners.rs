@@ -41,7 +41,7 @@ section! {
         /// The number of threads that answer requests. 0 means one per core.
         "workers" workers: usize [Count] = 0, range(0, Http::WORKERS_MAX as u64);
         /// The largest request body, and so the largest value that one write sends. A larger one gets 413.
-        /// It also bounds a Redis string. The defaults of the journal and of replication grow with it. Raise it in
+        /// The defaults of Redis strings, the journal and replication grow with it. Raise it in
         /// every region before you write a larger value, and do not lower it while one is stored.
         "value_bytes_max" value_bytes_max: usize [Bytes] = 1 << 20, range(1 << 10, 16 << 20);
         /// The timeout for receiving a request's body.

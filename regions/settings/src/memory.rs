@@ -175,14 +175,15 @@ impl Settings {
         (bound / 4).saturating_sub(withheld).max(bound / 8).min(1 << 40)
     }
 
-    fn consumers(&mut self) -> [MemoryConsumer<'_>; 9] {
+    fn consumers(&mut self) -> [MemoryConsumer<'_>; 10] {
         let collections = self.collections_share();
         let bound = self.bound();
-        let Self { changes, http, overlay, replication, requests, state, .. } = self;
+        let Self { changes, http, overlay, redis, replication, requests, state, .. } = self;
         let connections = bound.saturating_sub(BASE_BYTES) / BYTES_PER_CONNECTION;
         // A layer grows to twice its size while the state file is behind.
         let layers = 2 * (overlay.sealed_layers_max + 1);
         let held_back = (bound / 16).max(replication.frame_bytes_max);
+        let string = (bound / 128).max(http.value_bytes_max);
         [
             ("state.cache_bytes", &mut state.cache_bytes, bound / 32, 2),
             ("overlay.seal_bytes", &mut overlay.seal_bytes, bound / SEAL_DIVISOR, layers),
@@ -190,6 +191,7 @@ impl Settings {
             (COLLECTIONS, &mut overlay.collections_bytes_max, collections, 1),
             ("requests.idempotency_bytes_max", &mut requests.idempotency_bytes_max, bound / 8, 0),
             ("replication.held_back_bytes_max", &mut replication.held_back_bytes_max, held_back, 0),
+            ("redis.string_bytes_max", &mut redis.string_bytes_max, string, 0),
             ("http.unsent_bytes_max", &mut http.unsent_bytes_max, bound / 16, 0),
             (
                 "http.connections_max",

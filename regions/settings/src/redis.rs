@@ -7,7 +7,7 @@ use super::PeerAddress;
 use super::field::Field;
 use super::raw::RawSetting;
 use super::reference::{Allowed, Unit};
-use super::section::section;
+use super::section::{range, section};
 
 section! {
     /// The behaviour of the Redis listener.
@@ -16,6 +16,10 @@ section! {
         /// exist do not change. Give all regions the same value. A space that lacks this region takes its first member.
         "home" home: Option<RegionId> [None] = None,
             Allowed::Form("a region's name, or an empty string for none");
+        /// The longest string, element or argument. A bitmap may be longer. A memory bound below 640 MiB lowers the
+        /// default, and a larger `http.value_bytes_max` raises it. While a region runs an earlier release, that
+        /// setting applies too.
+        "string_bytes_max" string_bytes_max: usize [Bytes] = 5 << 20, range(1 << 10, 16 << 20);
         /// The keys that several regions may pop from or lock without a home, and without an alarm.
         "contests_ignored" contests_ignored: Vec<String> [None] = Vec::new(),
             Allowed::Form("a list of up to 64 patterns as for KEYS, such as cache:*");

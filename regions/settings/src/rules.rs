@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tombolo_datatypes::ItemLimits;
 
-use super::{Http, Journal, Leader, Origin, Replication, Settings, SettingsError};
+use super::{Http, Journal, Leader, Origin, RedisSettings, Replication, Settings, SettingsError};
 
 /// The overhead of a change beyond its values: key, ids and vectors.
 const CHANGE_MARGIN_BYTES: usize = 64 << 10;
@@ -38,10 +38,27 @@ impl Settings {
         }
     }
 
+    /// Returns the longest Redis string. Settings of earlier releases may allow only small changes, which lower it.
+    pub fn redis_string_bytes_max(&self) -> usize {
+        let given = self.redis.string_bytes_max;
+        if given <= self.http.value_bytes_max {
+            return given;
+        }
+        let room = self.item_limits().change_bytes_max.saturating_sub(CHANGE_MARGIN_BYTES);
+        given.min(room).max(self.http.value_bytes_max)
+    }
+
     /// Raises the defaults that are too small for a raised `http.value_bytes_max`. Other values stay as they are.
     pub(super) fn fit_largest_value(&mut self) {
         if self.http.value_bytes_max <= Http::default().value_bytes_max {
             return;
+        }
+        let string_bytes = self.redis.string_bytes_max;
+        if string_bytes == RedisSettings::default().string_bytes_max
+            && string_bytes < self.http.value_bytes_max
+        {
+            self.redis.string_bytes_max = self.http.value_bytes_max;
+            self.origins.0.insert("redis.string_bytes_max", Origin::Derived);
         }
         let group_bytes = self.leader.group_bytes_max;
         if group_bytes == Leader::default().group_bytes_max && group_bytes < self.group_bytes_min()
@@ -81,13 +98,18 @@ impl Settings {
 
 /// Refuses the first setting that is too small for another.
 pub(super) fn check(settings: &Settings) -> Result<(), SettingsError> {
-    let Settings { items, leader, journal, replication, .. } = settings;
+    let Settings { items, leader, journal, redis, replication, .. } = settings;
     let group_bytes_max = number(leader.group_bytes_max);
     let batch_bytes = number(replication.batch_bytes);
     let frame_bytes_max = number(replication.frame_bytes_max);
     // Settings of earlier releases may have a small frame, which lowers the default instead.
     let is_raised = items.item_bytes_max > ItemLimits::ITEM_BYTES_DEFAULT;
     let raised_item_bytes = if is_raised { number(items.item_bytes_max) } else { 0 };
+    // Only a raised limit of strings is refused if it does not fit. The default is lowered.
+    let is_unmet = redis.string_bytes_max > RedisSettings::default().string_bytes_max
+        && redis.string_bytes_max > settings.redis_string_bytes_max();
+    let string_change_bytes =
+        if is_unmet { number(redis.string_bytes_max + CHANGE_MARGIN_BYTES) } else { 0 };
     let minima = [
         Minimum {
             key: "leader.group_bytes_max",
@@ -123,6 +145,20 @@ pub(super) fn check(settings: &Settings) -> Result<(), SettingsError> {
             needed: raised_item_bytes.saturating_mul(2).saturating_add(batch_bytes),
             beside: "items.item_bytes_max × 2 + replication.batch_bytes",
             reason: "the deletion of the largest set must fit in a frame",
+        },
+        Minimum {
+            key: "replication.frame_bytes_max",
+            given: frame_bytes_max,
+            needed: string_change_bytes + batch_bytes,
+            beside: "redis.string_bytes_max + 65536 + replication.batch_bytes",
+            reason: "the longest Redis string must fit in a frame",
+        },
+        Minimum {
+            key: "items.item_bytes_max",
+            given: number(items.item_bytes_max),
+            needed: string_change_bytes.div_ceil(3),
+            beside: "(redis.string_bytes_max + 65536) ÷ 3",
+            reason: "the longest Redis string must fit in a change",
         },
         Minimum {
             key: "replication.window_bytes_max",
@@ -296,5 +332,41 @@ mod tests {
         settings.replication.silence_max = Duration::from_millis(300);
         settings.replication.backoff_max = Duration::from_millis(50);
         assert_eq!(check(&settings).ok(), Some(()));
+    }
+
+    #[test]
+    fn the_longest_redis_string_follows_values_changes_and_memory() {
+        let longest = |change: fn(&mut Settings)| {
+            let mut settings = defaults();
+            change(&mut settings);
+            settings.fit_largest_value();
+            settings.fit_memory(None);
+            check(&settings).unwrap();
+            settings.redis_string_bytes_max() >> 10
+        };
+        assert_eq!(longest(|_| {}), 5 << 10);
+        assert_eq!(longest(|s| s.http.value_bytes_max = 8 << 20), 8 << 10);
+        assert_eq!(longest(|s| s.redis.string_bytes_max = 16 << 20), 16 << 10);
+        assert_eq!(longest(|s| s.redis.string_bytes_max = 4 << 10), 4);
+        assert_eq!(longest(|s| s.region.memory_bytes_max = 256 << 20), 2 << 10);
+        assert_eq!(longest(|s| s.replication.frame_bytes_max = (8 << 20) + (256 << 10)), 5 << 10);
+        let small = |s: &mut Settings| {
+            s.http.value_bytes_max = 64 << 10;
+            s.replication.frame_bytes_max = 2 << 20;
+        };
+        assert_eq!(longest(small), 2_048 - 256 - 64);
+
+        let raised = |change: fn(&mut Settings)| {
+            refused(|s| {
+                s.redis.string_bytes_max = 12 << 20;
+                change(s);
+            })
+            .0
+        };
+        assert_eq!(
+            raised(|s| s.replication.frame_bytes_max = 12 << 20),
+            "replication.frame_bytes_max"
+        );
+        assert_eq!(raised(|s| s.items.item_bytes_max = 4 << 20), "items.item_bytes_max");
     }
 }

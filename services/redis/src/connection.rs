@@ -169,6 +169,9 @@ impl RedisConnection<'_> {
                     return Err(Closed);
                 }
                 Err(RespRequestError::NoMemory) => self.refuse(self.memory.refusal()),
+                Err(error @ RespRequestError::ArgumentTooLarge(_)) => {
+                    self.refuse(Reply::error(format!("ERR {error}; see redis.string_bytes_max")));
+                }
                 Err(error) => self.refuse(Reply::error(format!("ERR {error}"))),
             }
             if self.pending.is_full() || self.stream.is_congested() {
@@ -213,7 +216,7 @@ impl RedisConnection<'_> {
     }
 
     fn limits(&self) -> RespLimits {
-        let argument_bytes_max = self.server.region.settings().http.value_bytes_max;
+        let argument_bytes_max = self.server.executor.string_bytes_max();
         RespLimits {
             argument_bytes_max,
             request_bytes_max: REDIS_REQUEST_BYTES_MAX.max(2 * argument_bytes_max),

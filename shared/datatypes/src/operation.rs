@@ -112,6 +112,9 @@ impl ItemLimits {
     /// The first protocol that reads a [clearing](crate::redis::Clearing).
     pub const CLEARING_PROTOCOL_MIN: u8 = 5;
 
+    /// The first protocol in which a Redis string, element or bitmap exceeds [`Self::value_bytes_max`].
+    pub const LONG_STRINGS_PROTOCOL_MIN: u8 = 6;
+
     /// The first protocol that carries large items between regions.
     pub const LARGE_ITEMS_PROTOCOL_MIN: u8 = 4;
 
@@ -119,6 +122,15 @@ impl ItemLimits {
     pub(crate) fn check_delta(&self, bytes: usize) -> Result<(), OperationError> {
         let bytes_max = self.change_bytes_max.min(self.room_bytes);
         if bytes > bytes_max { Err(OperationError::TooLarge { bytes_max }) } else { Ok(()) }
+    }
+
+    /// Returns the limits under which removals from Redis keys take the least room, if every member reads clearings.
+    ///
+    /// A key with increments still lists its removals, up to a quarter of the usual size. Two such lists and a copy
+    /// then fit one change.
+    pub fn with_short_removals(self) -> Option<Self> {
+        let item_bytes_max = self.item_bytes_max / 4;
+        self.removal_bytes_max.map(|_| Self { removal_bytes_max: Some(0), item_bytes_max, ..self })
     }
 
     /// Returns the limits for a cluster with older members, where an item is no larger than a value.

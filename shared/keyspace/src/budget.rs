@@ -22,7 +22,7 @@ pub trait MemoryMeter: Debug {
 /// The limits of one transaction.
 #[derive(Clone, Copy, Debug)]
 pub struct BudgetLimits {
-    /// The longest string, field or element.
+    /// The longest string, field or element. A bitmap may be longer.
     pub value_bytes_max: usize,
     /// The arguments and elements visited. A long string counts as several.
     pub steps: usize,
@@ -96,12 +96,16 @@ impl TransactionBudget {
         self.check_room(self.built_bytes)
     }
 
+    pub(crate) fn fits_value(&self, bytes: usize) -> bool {
+        bytes <= self.left.value_bytes_max
+    }
+
     pub(crate) fn check_value(&self, bytes: usize) -> Outcome<()> {
-        if bytes <= self.left.value_bytes_max {
+        if self.fits_value(bytes) {
             return Ok(());
         }
         Err(format!(
-            "ERR string exceeds maximum allowed size ({} bytes)",
+            "ERR string exceeds maximum allowed size ({} bytes); see redis.string_bytes_max",
             self.left.value_bytes_max
         )
         .into())

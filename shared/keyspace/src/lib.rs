@@ -5,6 +5,7 @@
 
 mod acquisitions;
 mod arguments;
+mod bitmap;
 mod blocking;
 mod budget;
 mod command;

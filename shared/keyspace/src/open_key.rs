@@ -4,7 +4,7 @@
 use core::ops::{Deref, Range};
 
 use tombolo_datatypes::redis::{
-    BlockKind, Draft, Element, HyperLogLog, Kind, Register, StringParts,
+    Block, BlockKind, Draft, Element, HyperLogLog, Kind, Register, StringParts,
 };
 use tombolo_resp::{Bytes, Reply};
 
@@ -176,7 +176,7 @@ impl OpenKey<'_> {
     }
 }
 
-/// One `SETBIT` makes a string of a megabyte, which is stored in a few bytes and built for each reader. So a command
+/// One `SETBIT` makes a string of many megabytes, which is stored in a few bytes and built for each reader. So a command
 /// pays for the part of a string that it reads, and for the blocks that it writes.
 impl OpenKey<'_> {
     /// Returns the whole string, if the key is one.
@@ -203,11 +203,21 @@ impl OpenKey<'_> {
         Ok(self.pay_for_reading(range.len())?.read(range))
     }
 
+    /// Returns the first short range within these bytes of the string that may hold a 1.
+    pub(crate) fn next_chunk(&mut self, bytes: Range<usize>) -> Outcome<Option<Range<usize>>> {
+        self.budget.spend_steps(1)?;
+        Ok(self.string_parts().next_chunk(bytes))
+    }
+
+    pub(crate) fn append_block(&mut self, number: usize, bytes: &[u8]) -> Outcome<()> {
+        self.budget.spend_steps(BLOCK_STEPS)?;
+        self.write(bytes.len(), |draft| draft.append_block(number, bytes))
+    }
+
     /// Returns the earlier bit.
     pub(crate) fn set_bit(&mut self, offset: usize, bit: bool) -> Outcome<bool> {
-        self.budget.check_value(offset / 8 + 1)?;
         self.pay_for_reading(1)?;
-        self.write(BlockKind::Bits.slots() / 8, |draft| draft.set_bit(offset, bit))
+        self.write(Block::STRING_BYTES, |draft| draft.set_bit(offset, bit))
     }
 
     pub(crate) fn hyperloglog(&mut self) -> Outcome<HyperLogLog> {

@@ -139,7 +139,9 @@ fn a_command_with_a_long_key_or_string_writes_nothing() {
     ] {
         assert_eq!(
             run(&mut tx, line).unwrap(),
-            Reply::error("ERR string exceeds maximum allowed size (10000 bytes)")
+            Reply::error(
+                "ERR string exceeds maximum allowed size (10000 bytes); see redis.string_bytes_max"
+            )
         );
     }
     let reply = run(&mut tx, &format!("MSET new 1 {} 1", "k".repeat(2_049))).unwrap();

@@ -208,6 +208,7 @@ pub(crate) fn delta_protocol_min(delta: &Delta) -> u8 {
         .max(needs(ItemLimits::CLEARING_PROTOCOL_MIN, delta.clears_leaves()))
         .max(needs(Delta::STREAM_PROTOCOL_MIN, delta.writes_stream()))
         .max(needs(Block::PROTOCOL_MIN, delta.touches_blocks()))
+        .max(needs(ItemLimits::LONG_STRINGS_PROTOCOL_MIN, delta.touches_late_blocks()))
         .max(needs(Delta::EVICTION_PROTOCOL_MIN, delta.is_eviction()))
         .max(needs(Delta::EARLY_EXPIRY_PROTOCOL_MIN, delta.is_early_expiry()))
 }

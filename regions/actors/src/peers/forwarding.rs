@@ -45,14 +45,18 @@ const FORWARD_OVERHEAD_BYTES: usize = 64 << 10;
 /// The allowance for a request of many entries: 4 MiB of text, whose typed form can be slightly longer.
 const ENTRIES_BYTES: usize = (4 << 20) + (128 << 10);
 
+/// The size limit of a typed body with Redis commands: the largest transaction, and the pipeline before it. It follows
+/// no setting, because a receiver closes the connection over a longer frame. It needs protocol 6.
+pub const FORWARDED_COMMANDS_BYTES_MAX: usize = 17 << 20;
+
 /// Returns the size limit of a frame with a forwarded request.
 pub(crate) fn request_bytes_max(settings: &Settings) -> usize {
-    settings.http.value_bytes_max.max(ENTRIES_BYTES) + FORWARD_OVERHEAD_BYTES
+    settings.http.value_bytes_max.max(FORWARDED_COMMANDS_BYTES_MAX) + FORWARD_OVERHEAD_BYTES
 }
 
-/// Returns the size limit of a typed body. The rest of the frame holds the headers of a trace.
+/// Returns the size limit of any other typed body. It leaves room for the headers of a trace in an older peer's frame.
 pub fn body_bytes_max(settings: &Settings) -> usize {
-    request_bytes_max(settings) - FORWARD_OVERHEAD_BYTES / 16
+    settings.http.value_bytes_max.max(ENTRIES_BYTES) + FORWARD_OVERHEAD_BYTES / 16 * 15
 }
 
 /// The future reply to a forwarded request.

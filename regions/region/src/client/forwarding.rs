@@ -7,10 +7,13 @@
 use std::time::Duration;
 
 use tokio::time::Instant;
-use tombolo_actors::forwarding::{NOT_DONE, body_bytes_max, is_safe};
+use tombolo_actors::forwarding::{FORWARDED_COMMANDS_BYTES_MAX, NOT_DONE, body_bytes_max, is_safe};
 use tombolo_actors::{ForwardError, ForwardReply, ForwardRequest, Impairment, RequestError};
 use tombolo_causality::RegionId;
-use tombolo_protocol::{EncodeError, ForwardedRequest, ForwardedResponse, ItemResponse};
+use tombolo_datatypes::ItemLimits;
+use tombolo_protocol::{
+    EncodeError, ForwardedRequest, ForwardedResponse, ItemRequest, ItemResponse,
+};
 use tombolo_replication::StartRecord;
 use tombolo_replication::idempotency::IdempotencyRecord;
 use tombolo_replication::request::{RequestOutcome, Ttl};
@@ -167,7 +170,14 @@ impl ClientCall<'_> {
         if !gate.allows(Ttl::AT_PROTOCOL_MIN) {
             request.count_deadlines_from(self.region.data().expiry_ms());
         }
-        let body = match encode_within(&request, body_bytes_max(self.region.settings())) {
+        let is_long = matches!(request.request, ItemRequest::Commands { .. })
+            && gate.allows(ItemLimits::LONG_STRINGS_PROTOCOL_MIN);
+        let bytes_max = if is_long {
+            FORWARDED_COMMANDS_BYTES_MAX
+        } else {
+            body_bytes_max(self.region.settings())
+        };
+        let body = match encode_within(&request, bytes_max) {
             Ok(body) => body,
             // The client's own text may be shorter: a comma is shorter than a long element's length prefix.
             Err(EncodeError::TooLarge { .. }) if self.http_form().is_some() => return Ok(None),

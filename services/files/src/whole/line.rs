@@ -102,8 +102,8 @@ pub enum LineError {
     Revision(#[from] RevisionError),
     #[error("invalid Yjs update: {0}")]
     Update(#[from] InvalidUpdate),
-    #[error("a value exceeds {bytes_max} bytes; raise http.value_bytes_max")]
-    TooLong { bytes_max: usize },
+    #[error("a value exceeds {bytes_max} bytes; raise {setting}")]
+    TooLong { bytes_max: usize, setting: &'static str },
     #[error("the key lacks the elements before {offset}, or another client has written it")]
     MissingPart { offset: usize },
     #[error("the item has more than {max} siblings; raise items.siblings_max")]
@@ -170,13 +170,30 @@ impl WholeLine {
     }
 
     /// Refuses a value that no other request could have sent. The leader checks the size of the item.
-    pub fn check_values(&self, shape: &TableShape, bytes_max: usize) -> Result<(), LineError> {
-        let fits = match &self.content {
-            LineContent::Values(values) => values.fit(shape, bytes_max)?,
-            LineContent::Redis(part) => part.longest_bytes() <= bytes_max,
-            LineContent::Revision(_) | LineContent::Yjs(_) => true,
-        };
-        if fits { Ok(()) } else { Err(LineError::TooLong { bytes_max }) }
+    pub fn check_values(
+        &self,
+        shape: &TableShape,
+        value_bytes_max: usize,
+        string_bytes_max: usize,
+    ) -> Result<(), LineError> {
+        match &self.content {
+            LineContent::Values(values) if !values.fit(shape, value_bytes_max)? => {
+                Err(LineError::TooLong {
+                    bytes_max: value_bytes_max,
+                    setting: "http.value_bytes_max",
+                })
+            }
+            LineContent::Redis(part) if part.longest_bytes() > string_bytes_max => {
+                Err(LineError::TooLong {
+                    bytes_max: string_bytes_max,
+                    setting: "redis.string_bytes_max",
+                })
+            }
+            LineContent::Values(_)
+            | LineContent::Redis(_)
+            | LineContent::Revision(_)
+            | LineContent::Yjs(_) => Ok(()),
+        }
     }
 
     /// Returns the lifetime of its write. The table's default never applies.

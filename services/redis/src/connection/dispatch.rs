@@ -104,6 +104,7 @@ impl RedisConnection<'_> {
                 "ERR Can't execute '{name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
             )));
         }
+        self.server.executor.check_lengths(request.words()).map_err(error_reply)?;
         let request = self.with_script(request);
         if self.server.region.awaits_data() && request.needs_data() {
             return Err(error_reply(SubmitError::Empty));

@@ -102,7 +102,9 @@ impl Multi {
     fn reserve(&mut self, words: &[Bytes], bytes_max: usize) -> Result<(), Reply> {
         let bytes = self.bytes + COMMAND_BYTES + Parser::bytes_of(words);
         if bytes > bytes_max {
-            return Err(Reply::error(format!("ERR the transaction exceeds {bytes_max} bytes")));
+            return Err(Reply::error(format!(
+                "ERR the transaction exceeds {bytes_max} bytes; split it"
+            )));
         }
         self.bytes = bytes;
         Ok(())

@@ -14,6 +14,7 @@ mod homes;
 mod import;
 mod lag;
 mod libraries;
+mod limits;
 mod queue;
 mod regions;
 mod rest;

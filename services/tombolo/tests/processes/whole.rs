@@ -4,8 +4,9 @@ use serde_json::{Value, json};
 
 use crate::support::{CliRun, LocalCluster, LocalRegion, RespClient, column, listen_for_redis};
 
-const GOLDEN: [&str; 5] = [
+const GOLDEN: [&str; 6] = [
     include_str!("../../../files/golden/redis.ndjson"),
+    include_str!("../../../files/golden/redis-bitmap.ndjson"),
     include_str!("../../../files/golden/revisions.ndjson"),
     include_str!("../../../files/golden/text.ndjson"),
     include_str!("../../../files/golden/register.ndjson"),

@@ -119,7 +119,7 @@ impl Crdt for RedisState {
         // A bitmap stores no zeros between its blocks.
         let composed_bytes =
             if self.elements.has_blocks() { self.string_parts().estimated_bytes() } else { 0 };
-        ESCAPED_BYTES * content_bytes.max(composed_bytes)
+        ESCAPED_BYTES * content_bytes.max(composed_bytes.min(value::SHOWN_BITMAP_BYTES_MAX))
     }
 
     fn cells_mut(&mut self) -> (&mut Live<KeyWrite>, Option<&mut CellMap<ElementWrite>>) {

@@ -106,13 +106,14 @@ fn execute(tx: &mut Transaction, key: &[u8], subcommands: &[Subcommand]) -> Outc
     let mut writes = subcommands.iter().filter(|subcommand| subcommand.access != Access::Get);
     // Even a write that overflows extends the string.
     let end = writes.clone().map(|write| write.field.bytes().end).max().unwrap_or(0);
-    string.budget.check_value(end)?;
     let old_bytes = string.string_len()?;
     let grows = end > old_bytes;
     let mut results = Results::default();
     if writes.all(|write| write.field.bits == 1 && matches!(write.access, Access::Set(_))) {
         results.run_on_bits(&mut string, subcommands)?;
     } else {
+        // A wider field sets the whole string.
+        string.budget.check_value(old_bytes.max(end))?;
         let mut value = string.substring(0..old_bytes.max(end))?;
         for subcommand in subcommands {
             let start = subcommand.field.bytes().start.min(value.len());

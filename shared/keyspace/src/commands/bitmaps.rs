@@ -1,6 +1,5 @@
 //! These commands treat a string as bits. Bit 0 is the highest bit of its first byte.
 
-use core::iter::repeat;
 use core::ops::Range;
 
 use tombolo_datatypes::redis::Kind;
@@ -10,6 +9,7 @@ use super::bit_fields;
 use crate::arguments::{
     Request, arguments, arguments_and_rest, integer, is, magnitude, ranks, word,
 };
+use crate::bitmap::Bitmap;
 use crate::command::{CommandSection, KeyArguments};
 use crate::fault::{Outcome, SYNTAX, ensure};
 use crate::open_key::OpenKey;
@@ -17,17 +17,19 @@ use crate::{Command, EventClass, Transaction};
 
 const SECTION: CommandSection = CommandSection("Bitmaps");
 
-/// `BITPOS` reads this many bytes at a time, so an early bit of a long string is cheap.
+/// `BITPOS` seeks a 0 in this many bytes at a time, so an early one of a long string is cheap.
 const SEARCHED_BYTES: usize = 16 << 10;
 
 pub(super) const COMMANDS: &[Command] = &[
     SECTION.read("bitcount", -2, bitcount),
-    SECTION.write("bitfield", -2, bit_fields::bitfield),
+    SECTION
+        .write("bitfield", -2, bit_fields::bitfield)
+        .differs("Unless it only sets single bits, the string must fit `redis.string_bytes_max`."),
     SECTION.read("bitfield_ro", -2, bit_fields::bitfield_ro),
     SECTION.write("bitop", -4, bitop).keys(KeyArguments::AllButFirst),
     SECTION.read("bitpos", -3, bitpos),
     SECTION.read("getbit", 3, getbit),
-    SECTION.write("setbit", 4, setbit).differs("The string must fit `http.value_bytes_max`."),
+    SECTION.write("setbit", 4, setbit),
 ];
 
 /// Reads an offset that counts in units of this many bits.
@@ -57,7 +59,8 @@ fn setbit(tx: &mut Transaction, request: &Request) -> Outcome {
 fn getbit(tx: &mut Transaction, request: &Request) -> Outcome {
     let [key, offset] = arguments(request)?;
     let offset = bit_offset(offset, 1)?;
-    count_ones(&mut tx.open(key, Kind::String)?, offset..offset + 1)
+    let found = matches_of(true, &mut tx.open(key, Kind::String)?, offset..offset + 1)?;
+    Ok(Reply::count(count_ones(&found)))
 }
 
 fn bitcount(tx: &mut Transaction, request: &Request) -> Outcome {
@@ -67,7 +70,7 @@ fn bitcount(tx: &mut Transaction, request: &Request) -> Outcome {
         return Ok(Reply::Integer(0));
     }
     let bytes = key.string_len()?;
-    let bits = match range {
+    let mut bits = match range {
         [] => 0..8 * bytes,
         [first, last] | [first, last, _] => {
             let first = integer(first)?;
@@ -79,7 +82,11 @@ fn bitcount(tx: &mut Transaction, request: &Request) -> Outcome {
         }
         _ => return Err(SYNTAX.into()),
     };
-    count_ones(&mut key, bits)
+    let mut count = 0;
+    while let Some(chunk) = next_chunk(true, &mut key, &mut bits)? {
+        count += count_ones(&matches_of(true, &mut key, chunk)?);
+    }
+    Ok(Reply::count(count))
 }
 
 fn bitpos(tx: &mut Transaction, request: &Request) -> Outcome {
@@ -98,8 +105,10 @@ fn bitpos(tx: &mut Transaction, request: &Request) -> Outcome {
     let unit_bits = unit_bits(range.get(2))?;
     let last = range.get(1).map(|last| integer(last)).transpose()?;
     let bits = bit_range(first, last.unwrap_or(-1), unit_bits, key.string_len()?);
-    for start in bits.clone().step_by(8 * SEARCHED_BYTES) {
-        let found = matches_of(bit, &mut key, start..bits.end.min(start + 8 * SEARCHED_BYTES))?;
+    let mut rest = bits.clone();
+    while let Some(chunk) = next_chunk(bit, &mut key, &mut rest)? {
+        let start = chunk.start;
+        let found = matches_of(bit, &mut key, chunk)?;
         if let Some(at) = found.iter().position(|byte| *byte != 0) {
             return Ok(Reply::count(8 * (start / 8 + at) + found[at].leading_zeros() as usize));
         }
@@ -128,19 +137,37 @@ fn bit_range(first: i64, last: i64, unit_bits: usize, bytes: usize) -> Range<usi
     start * unit_bits..end * unit_bits
 }
 
-fn count_ones(key: &mut OpenKey<'_>, bits: Range<usize>) -> Outcome {
-    let ones = matches_of(true, key, bits)?;
-    let (words, rest) = ones.as_chunks();
+/// Takes the first short range that may hold `bit` off `bits`, with all that precedes it.
+fn next_chunk(
+    bit: bool,
+    key: &mut OpenKey<'_>,
+    bits: &mut Range<usize>,
+) -> Outcome<Option<Range<usize>>> {
+    let start = bits.start / 8;
+    let bytes = if bit {
+        key.next_chunk(start..bits.end.div_ceil(8))?
+    } else {
+        Some(start..start + SEARCHED_BYTES)
+    };
+    let Some(bytes) = bytes else { return Ok(None) };
+    let chunk = bits.start.max(8 * bytes.start)..bits.end.min(8 * bytes.end);
+    bits.start = chunk.end;
+    Ok((!chunk.is_empty()).then_some(chunk))
+}
+
+fn count_ones(bytes: &[u8]) -> usize {
+    let (words, rest) = bytes.as_chunks();
     let words = words.iter().map(|word| u64::from_ne_bytes(*word).count_ones());
-    let count: u32 = words.chain(rest.iter().map(|byte| byte.count_ones())).sum();
-    Ok(Reply::Integer(count.into()))
+    words.chain(rest.iter().map(|byte| byte.count_ones())).sum::<u32>() as usize
 }
 
 /// Returns the bytes that hold `bits`, with a 1 exactly where one of those equals `bit`.
 fn matches_of(bit: bool, key: &mut OpenKey<'_>, bits: Range<usize>) -> Outcome<Vec<u8>> {
     let mut bytes = key.substring(bits.start / 8..bits.end.div_ceil(8))?;
     if !bit {
-        invert(&mut bytes);
+        for byte in &mut bytes {
+            *byte = !*byte;
+        }
     }
     if let Some(first) = bytes.first_mut() {
         *first &= u8::MAX >> (bits.start % 8);
@@ -159,39 +186,21 @@ fn bitop(tx: &mut Transaction, request: &Request) -> Outcome {
         !is_negation || others.is_empty(),
         "ERR BITOP NOT must be called with a single source key.",
     )?;
-    let mut result = operand(tx, first)?;
+    let mut result = Bitmap::read(&mut tx.open(first, Kind::String)?)?;
     if is_negation {
-        invert(&mut result);
+        result.invert(&mut tx.budget)?;
     }
     for other in others {
-        let other = operand(tx, other)?;
-        result.resize(result.len().max(other.len()), 0);
-        tx.budget.visit(&result)?;
-        let pairs = result.iter_mut().zip(other.into_iter().chain(repeat(0)));
+        let other = Bitmap::read(&mut tx.open(other, Kind::String)?)?;
+        let budget = &mut tx.budget;
         match operator {
-            "and" => pairs.for_each(|(byte, other)| *byte &= other),
-            "or" => pairs.for_each(|(byte, other)| *byte |= other),
-            _ => pairs.for_each(|(byte, other)| *byte ^= other),
-        }
+            "and" => result.combine(&other, |byte, other| byte & other, budget),
+            "or" => result.combine(&other, |byte, other| byte | other, budget),
+            _ => result.combine(&other, |byte, other| byte ^ other, budget),
+        }?;
     }
-    let bytes = result.len();
-    if result.is_empty() {
-        tx.any(target)?.delete()?;
-    } else {
-        tx.any(target)?.set(result.into(), None)?;
-    }
+    let bytes = result.bytes;
+    result.write(&mut tx.any(target)?, None)?;
     tx.notify_stored(EventClass::String, "set", target)?;
     Ok(Reply::count(bytes))
-}
-
-fn operand(tx: &mut Transaction, key: &[u8]) -> Outcome<Vec<u8>> {
-    let mut key = tx.open(key, Kind::String)?;
-    let bytes = key.string_len()?;
-    key.substring(0..bytes)
-}
-
-fn invert(bytes: &mut [u8]) {
-    for byte in bytes {
-        *byte = !*byte;
-    }
 }

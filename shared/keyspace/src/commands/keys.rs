@@ -4,6 +4,7 @@ use tombolo_resp::Reply;
 
 use super::{copy, scans};
 use crate::arguments::{Request, all_arguments, arguments};
+use crate::bitmap::Bitmap;
 use crate::command::{CommandSection, KeyArguments};
 use crate::fault::{NO_KEY, Outcome, ensure};
 use crate::{Command, EventClass, Transaction, usage};
@@ -77,7 +78,9 @@ pub(super) fn copy_value(tx: &mut Transaction, key: &[u8], new_key: &[u8]) -> Ou
     let mut source = tx.any(key)?;
     let kind = source.kind().ok_or(NO_KEY)?;
     let deadline = source.deadline();
-    if let Some(value) = source.string()? {
+    if source.has_blocks() {
+        Bitmap::read(&mut source)?.write(&mut tx.any(new_key)?, deadline)?;
+    } else if let Some(value) = source.string()? {
         tx.any(new_key)?.set(value, deadline)?;
     } else {
         let elements = source.all()?;

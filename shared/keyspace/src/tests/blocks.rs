@@ -29,6 +29,7 @@ fn a_hyperloglog_counts_as_redis_does_in_blocks_and_as_a_value() {
 #[test]
 fn a_short_request_cannot_build_many_long_bitmaps() {
     let store = &mut Memory::default();
+    commit(store, "SETRANGE long 9998 a");
     commit(store, "SETBIT long 79999 1");
     for line in [
         &format!("MGET{}", " long".repeat(30)),
@@ -46,17 +47,84 @@ fn a_short_request_cannot_build_many_long_bitmaps() {
 }
 
 #[test]
-fn a_bit_beyond_the_longest_value_reads_as_zero_and_is_not_written() {
+fn only_single_bits_are_written_beyond_the_longest_string() {
     let store = &mut Memory::default();
+    commit(store, "SETBIT k 80000 1");
+    commit(store, "BITFIELD k SET u1 0 1 SET u1 4294967295 1");
     let mut tx = begin(store, 0);
-    for line in [
-        "SETBIT k 80000 1",
-        "BITFIELD k SET u1 0 1 SET u1 4294967295 1",
-        "BITFIELD k INCRBY u8 79993 1",
-    ] {
+    for line in ["BITFIELD k INCRBY u8 0 1", "BITFIELD new INCRBY u8 79993 1"] {
         let Reply::Error(error) = run(&mut tx, line).unwrap() else { panic!("{line}") };
         assert!(error.starts_with("ERR string exceeds maximum allowed size"), "{error}");
     }
-    assert_eq!(run(&mut tx, "GETBIT k 4294967295").unwrap(), Reply::Integer(0));
+    for line in ["GET k", "APPEND k a", "BITOP NOT new k", "PFADD k a"] {
+        assert!(matches!(run(&mut tx, line), Err(Abort::Exhausted)), "{line}");
+    }
     assert_eq!(tx.finish(), []);
+}
+
+#[test]
+fn a_long_bitmap_costs_only_its_blocks() {
+    let store = &mut Memory::default();
+    // The blocks 999,999 and 1,000,000 have names of different forms.
+    for offset in [9, 1_023_999_999, 1_024_000_000, u32::MAX] {
+        commit(store, &format!("SETBIT a {offset} 1"));
+    }
+    commit(store, "SETBIT b 1024000000 1");
+    commit(store, "SETBIT b 2000000007 0");
+    commit(store, "EXPIRE a 100");
+    commit(store, "RENAME a moved");
+    for (line, expected) in [
+        ("STRLEN moved", 1 << 29),
+        ("TTL moved", 100),
+        ("EXISTS a", 0),
+        ("BITCOUNT moved", 4),
+        ("BITCOUNT moved 10 1024000000 BIT", 2),
+        ("BITPOS moved 1 2", 1_023_999_999),
+        ("BITPOS moved 1 128000001", u32::MAX.into()),
+        ("BITPOS moved 0 1023999999 -1 BIT", 1_024_000_001),
+        ("BITOP AND both moved b", 1 << 29),
+        ("BITPOS both 1", 1_024_000_000),
+        ("BITOP XOR moved moved b", 1 << 29),
+        ("BITCOUNT moved", 3),
+        ("SETBIT moved 9 0", 1),
+        ("BITCOUNT moved", 2),
+        ("COPY b both REPLACE", 1),
+        ("STRLEN both", 250_000_001),
+        ("BITCOUNT both", 1),
+        ("DEL moved both", 2),
+    ] {
+        assert_eq!(commit(store, line), Reply::Integer(expected), "{line}");
+    }
+}
+
+#[test]
+fn bitmaps_around_the_longest_string_combine_like_their_bytes() {
+    let mut random = crate::random::Random(7);
+    let read = |store: &mut Memory, key: &str| match commit(store, &format!("GET {key}")) {
+        Reply::Bulk(bytes) => bytes.to_vec(),
+        other => panic!("{other:?}"),
+    };
+    for _ in 0..40 {
+        let store = &mut Memory::default();
+        for key in ["a", "b"] {
+            commit(store, &format!("SETRANGE {key} {} text", random.below(5_000)));
+            for _ in 0..4 {
+                commit(
+                    store,
+                    &format!("SETBIT {key} {} {}", random.below(100_000), random.below(2)),
+                );
+            }
+        }
+        let [a, b] = ["a", "b"].map(|key| read(store, key));
+        let byte = |bytes: &[u8], at: usize| bytes.get(at).copied().unwrap_or(0);
+        let xor: Vec<_> = (0..a.len().max(b.len())).map(|at| byte(&a, at) ^ byte(&b, at)).collect();
+        commit(store, "BITOP XOR xor a b");
+        commit(store, "BITOP NOT not a");
+        commit(store, "RENAME b moved");
+        assert_eq!(read(store, "xor"), xor);
+        assert_eq!(read(store, "not"), a.iter().map(|byte| !byte).collect::<Vec<_>>());
+        assert_eq!(read(store, "moved"), b);
+        let ones: u32 = xor.iter().map(|byte| byte.count_ones()).sum();
+        assert_eq!(commit(store, "BITCOUNT xor"), Reply::Integer(ones.into()));
+    }
 }

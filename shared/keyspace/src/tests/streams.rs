@@ -108,7 +108,9 @@ fn an_entry_is_one_value_and_its_copies_count() {
     let half = "v".repeat(5_000);
     assert_eq!(
         commit(store, &format!("XADD s * a {half} b {half}")),
-        Reply::error("ERR string exceeds maximum allowed size (10000 bytes)")
+        Reply::error(
+            "ERR string exceeds maximum allowed size (10000 bytes); see redis.string_bytes_max"
+        )
     );
     commit(store, &format!("XADD s * a {half}"));
     let read = format!("XREAD STREAMS{}{}", " s".repeat(50), " 0".repeat(50));

@@ -78,6 +78,7 @@ impl Leader {
         if !self.catalog().gate().allows(item.key.protocol_min()) {
             return Err(WriteRefusal::UpgradeNeeded { protocol_min: item.key.protocol_min() });
         }
+        self.check_lengths(&operation)?;
         if command.claim > 0 && data_type.is_synced() {
             return Err(WriteRefusal::SyncedType { data_type, feature: "global claims" });
         }
@@ -174,6 +175,18 @@ impl Leader {
             joined: None,
             charge: None,
         })
+    }
+
+    /// Refuses a string that an older member could not return, copy or export.
+    fn check_lengths(&self, operation: &Operation) -> Result<(), WriteRefusal> {
+        let protocol_min = ItemLimits::LONG_STRINGS_PROTOCOL_MIN;
+        let bytes_max = self.limits.value_bytes_max.max(ALWAYS_FITTING_BYTES);
+        if self.catalog().gate().allows(protocol_min)
+            || operation.longest_drafted_bytes() <= bytes_max
+        {
+            return Ok(());
+        }
+        Err(WriteRefusal::UpgradeNeeded { protocol_min })
     }
 
     /// Extends `delta` to prune the excess conflicts of `state`, or refuses a restore for which there is no room.

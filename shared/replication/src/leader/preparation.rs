@@ -120,7 +120,7 @@ impl Preparer {
         let items = keys_of(&command.items);
         let mut unexpired = states.to_vec();
         let mut deletions = Vec::new();
-        let deleted = self.trial().delete_expired(0, &command, &mut unexpired, &mut deletions);
+        let deleted = self.0.scratch().delete_expired(0, &command, &mut unexpired, &mut deletions);
         let entries = deleted.and_then(|()| {
             let unexpired: Vec<_> = unexpired.iter().map(Option::as_deref).collect();
             self.0.entries(&mut command, &unexpired)
@@ -132,7 +132,7 @@ impl Preparer {
     pub fn sub_batch(self, batch: &mut BatchEntries) -> Preparation {
         let states = batch.slice_states();
         let mut deletions = Vec::new();
-        let entries = self.trial().take_entries(0, batch, &mut deletions);
+        let entries = self.0.scratch().take_entries(0, batch, &mut deletions);
         let items = keys_of(&batch.remaining()[..states.len()]);
         self.complete(batch.command(), &items, &states, entries, &deletions)
     }
@@ -148,11 +148,6 @@ impl Preparer {
         let applied = self.0.apply(change, read).ok()?;
         (applied.is_new && applied.quarantined.is_none())
             .then_some(JoinedChange { premises, applied })
-    }
-
-    /// Returns a throwaway copy of the leader, which can allocate dots without effect.
-    fn trial(&self) -> Leader {
-        self.0.preparer().0
     }
 
     fn premises(&self, states: &States) -> Premises {
@@ -241,14 +236,19 @@ impl Preparer {
 impl Leader {
     /// Returns a copy that prepares one change.
     pub fn preparer(&self) -> Preparer {
-        Preparer(Self {
+        Preparer(self.scratch())
+    }
+
+    /// Returns a throwaway copy, which can allocate dots without effect.
+    pub(super) fn scratch(&self) -> Self {
+        Self {
             applier: self.applier.scratch(),
             deps: Arc::clone(&self.deps),
             horizon: Arc::clone(&self.horizon),
             expired_conflicts: self.expired_conflicts.clone(),
             full_tables: self.full_tables.clone(),
             ..*self
-        })
+        }
     }
 
     /// Returns the earliest id that `write` can get, unless its item has the last of all stamps.

@@ -8,7 +8,7 @@ use tombolo_resolvers::{VisibleItem, VisibleValue};
 
 use super::batch::Unrecorded;
 use super::item_write::Prepared;
-use super::write::{ITEM_BYTES, PreparedEntry};
+use super::write::{DRAFTED_ITEM_BYTES, ITEM_BYTES, PreparedEntry};
 use super::{Decided, DecidedItem, Effect, Leader, PerItem, WriteRefusal};
 use crate::idempotency::{
     IdempotencyRecord, IdempotentRequest, RecordedBody, RecordedConflict, RecordedReplies,
@@ -101,11 +101,12 @@ impl Leader {
         request: IdempotentRequest,
         mut replies: RecordedReplies,
     ) {
-        let entry_bytes = |it: &ItemDelta| ITEM_BYTES + it.key.as_str().len() + it.delta.bytes();
+        let entry_bytes =
+            |it: &ItemDelta| DRAFTED_ITEM_BYTES + it.key.as_str().len() + it.delta.bytes();
         // Every change has room for a record of the size of an item's.
         if replies.bytes() > ITEM_BYTES {
             let used: usize = change.deltas().iter().map(entry_bytes).sum();
-            let room = self.change_bytes_max().saturating_sub(used);
+            let room = self.drafted_bytes_max().saturating_sub(used);
             if replies.bytes() > room.min(RecordedReplies::BYTES_MAX) {
                 replies.encoded = None;
             }

@@ -11,6 +11,7 @@ mod functions;
 mod horizon;
 mod members;
 mod preparations;
+mod redis_limits;
 mod several;
 mod tables;
 mod users;

@@ -11,7 +11,7 @@ use tombolo_datatypes::{ItemState, Operation, OperationError};
 use tombolo_resolvers::{VisibleItem, WriteId};
 
 use super::batch::Unrecorded;
-use super::item_write::Prepared;
+use super::item_write::{ALWAYS_FITTING_BYTES, Prepared};
 use super::{
     Decided, DecidedItem, Effect, ItemCommand, Leader, PerItem, TurnLimits, WriteCommand,
     WriteRefusal,
@@ -21,6 +21,12 @@ use crate::{Body, Change, ItemDelta, TableDefinition, conflicts};
 
 /// The size that one of several items adds to a change beside its key and delta, its recorded version included.
 pub(super) const ITEM_BYTES: usize = 256;
+
+/// The same for a key of Redis commands, which record no versions.
+pub(super) const DRAFTED_ITEM_BYTES: usize = 64;
+
+/// A `RENAME` adds the deletion of its source to the largest copy. The room for the smallest batch holds that in a frame.
+const RENAMING_BYTES: usize = 3 << 10;
 
 /// One entry of a command that has yet to get its dot.
 pub(super) enum PreparedEntry {
@@ -47,11 +53,14 @@ impl PreparedEntry {
 
     /// Estimates from above what it adds to a change.
     pub(super) fn bytes(&self) -> usize {
-        ITEM_BYTES
-            + match self {
-                Self::Write(it, _) => it.item.key.as_str().len() + it.delta_bytes,
-                Self::Unwritten(it) => it.effect.refusal().map_or(0, |it| it.detail.len()),
-            }
+        ITEM_BYTES + self.content_bytes()
+    }
+
+    fn content_bytes(&self) -> usize {
+        match self {
+            Self::Write(it, _) => it.item.key.as_str().len() + it.delta_bytes,
+            Self::Unwritten(it) => it.effect.refusal().map_or(0, |it| it.detail.len()),
+        }
     }
 }
 
@@ -84,7 +93,7 @@ impl Leader {
         self.conclude(now_ms, &command, entries)
     }
 
-    /// Takes the items out of `command` and prepares them. It stops at the first that does not fit the change.
+    /// Takes the items out of `command` and prepares them. If they do not fit the change, it shortens their removals.
     pub(super) fn entries(
         &self,
         command: &mut WriteCommand,
@@ -99,9 +108,36 @@ impl Leader {
             return Err(WriteRefusal::MembersChanged);
         }
         let items = core::mem::take(&mut command.items);
+        let removes_leaves = |(item, state): (&ItemCommand, Option<&ItemState>)| {
+            state.is_some_and(|state| item.operation.removes_leaves_of(state))
+        };
+        if items.len() > 1
+            && zip(&items, states.iter().copied()).any(removes_leaves)
+            && let Some(limits) = self.item_limits().with_short_removals()
+        {
+            return match self.fitting_entries(items.clone(), command, states) {
+                Err(WriteRefusal::Operation(OperationError::TooLarge { .. })) => {
+                    self.scratch().with_limits(limits).fitting_entries(items, command, states)
+                }
+                entries => entries,
+            };
+        }
+        self.fitting_entries(items, command, states)
+    }
+
+    /// Prepares the items of `command`. It stops at the first that does not fit the change.
+    fn fitting_entries(
+        &self,
+        items: PerItem<ItemCommand>,
+        command: &WriteCommand,
+        states: &[Option<&ItemState>],
+    ) -> Result<PerItem<PreparedEntry>, WriteRefusal> {
         let count = items.len();
         let mut entries = PerItem::with_capacity(count);
-        let bytes_max = self.change_bytes_max();
+        let is_drafted =
+            command.request.is_none() && items.iter().all(|item| item.operation.is_drafted());
+        let bytes_max = if is_drafted { self.drafted_bytes_max() } else { self.change_bytes_max() };
+        let item_bytes = if is_drafted { DRAFTED_ITEM_BYTES } else { ITEM_BYTES };
         // One item has its own limits.
         let mut room = if count > 1 { bytes_max } else { usize::MAX };
         for (index, (item, state)) in zip(items, states).enumerate() {
@@ -114,7 +150,7 @@ impl Leader {
                 })?;
             if count > 1 {
                 room = room
-                    .checked_sub(entry.bytes())
+                    .checked_sub(item_bytes + entry.content_bytes())
                     .ok_or(OperationError::TooLarge { bytes_max })?;
             }
             entries.push(entry);
@@ -209,6 +245,11 @@ impl Leader {
     /// Returns the size up to which every region accepts a change, whatever its item limit.
     pub(super) fn change_bytes_max(&self) -> usize {
         self.limits.without_large_items().change_bytes_max
+    }
+
+    /// Returns the size of a change of Redis commands. Several keys get the room that one key has.
+    pub(super) fn drafted_bytes_max(&self) -> usize {
+        self.item_limits().change_bytes_max.max(ALWAYS_FITTING_BYTES) + RENAMING_BYTES
     }
 
     /// Returns the sequence up to which this home's writes are committed, if `command` writes `table` tentatively.

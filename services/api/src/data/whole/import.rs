@@ -88,9 +88,11 @@ pub(crate) async fn answer(
     let shape = Arc::new(shape);
     let parse = {
         let shape = Arc::clone(&shape);
+        let string_bytes_max = cx.region.settings().redis_string_bytes_max();
         let parse_line = move |text: Box<RawValue>| {
             let line = WholeLine::parse(text.get(), shape.data_type)?;
-            line.check_values(&shape, limits.value_bytes_max).map(|()| (line, text.get().len()))
+            line.check_values(&shape, limits.value_bytes_max, string_bytes_max)?;
+            Ok::<_, LineError>((line, text.get().len()))
         };
         move || Ok(lines.into_iter().map(parse_line).collect::<Vec<_>>())
     };

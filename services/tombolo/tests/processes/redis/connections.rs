@@ -100,7 +100,8 @@ fn a_runaway_script_writes_nothing_and_a_long_one_is_atomic() {
             .send(&[vec!["INCR", "around"], vec!["EVAL", &script, "0"], vec!["DECR", "around"]])
             .unwrap();
         assert_eq!(client.ask("SET other 1; GET k"), "OK; nil");
-        let exceeded = "ERR the command or script exceeded its limit of steps, time or memory; nothing was written";
+        let exceeded = "ERR the command or script exceeded its limit of steps, time or memory; nothing was written; \
+                        give each call of the script a part of the work";
         assert_eq!([(); 3].map(|()| runaway.next_text()), ["1", exceeded, "0"]);
     }
     assert!(
@@ -127,12 +128,15 @@ fn a_runaway_script_writes_nothing_and_a_long_one_is_atomic() {
 
 #[test]
 fn oversized_commands_are_refused_and_the_connection_goes_on() {
-    let cluster = start_alone(&|settings| settings.items.redis_bytes_max = 10 << 20);
+    let cluster = start_alone(&|settings| {
+        settings.items.redis_bytes_max = 10 << 20;
+        settings.redis.string_bytes_max = 1 << 20;
+    });
     let mut client = RespClient::to(cluster.at("a"));
     let value = "x".repeat(1 << 20);
     assert_eq!(
         client.ask(&format!("SET k {value}; SET k {value}x; STRLEN k")),
-        "OK; ERR an argument exceeds 1048576 bytes; 1048576"
+        "OK; ERR an argument exceeds 1048576 bytes; see redis.string_bytes_max; 1048576"
     );
     assert_eq!(
         client.ask(&format!("RPUSH l{}", format!(" {value}").repeat(16))),
@@ -140,7 +144,7 @@ fn oversized_commands_are_refused_and_the_connection_goes_on() {
     );
     let replies = client.ask(&format!("MULTI; {}EXEC", format!("SET k {value}; ").repeat(16)));
     assert!(
-        replies.contains("QUEUED; ERR the transaction exceeds 16777216 bytes; EXECABORT"),
+        replies.contains("QUEUED; ERR the transaction exceeds 16777216 bytes; split it; EXECABORT"),
         "{replies}"
     );
     assert!(
@@ -148,7 +152,7 @@ fn oversized_commands_are_refused_and_the_connection_goes_on() {
             .ask(&format!("{}LLEN l", format!("RPUSH l {value}; ").repeat(10)))
             .ends_with("(items.redis_bytes_max); remove elements, or use several keys; 9")
     );
-    assert!(client.ask("RENAME l m").ends_with("so move its elements in parts"));
+    assert_eq!(client.ask("RENAME l m"), "OK");
     assert!(
         client
             .ask(&format!("SET {0} 1; SET {0}x 1", &value[..2_048]))
@@ -164,23 +168,31 @@ fn oversized_commands_are_refused_and_the_connection_goes_on() {
 
 #[test]
 fn a_lone_deletion_beyond_one_change_works_in_steps_and_in_its_turn() {
-    // A change of several keys then holds 20,000 bytes, or about 60 keys.
-    let cluster = start_alone(&|settings| settings.http.value_bytes_max = 2_500);
+    // A change then holds 1 MiB, or about 500 of these keys.
+    let cluster = start_alone(&|settings| {
+        settings.http.value_bytes_max = 2_500;
+        settings.items.item_bytes_max = 1 << 10;
+    });
     let mut client = RespClient::to(cluster.at("a"));
-    for count in [100, 4_097] {
-        let keys: Vec<_> = (0..count).map(|nth| nth.to_string()).collect();
-        let adds: Vec<_> = keys[..100].iter().map(|key| format!("SADD {key} a b")).collect();
+    let [first, second] = [0, 1].map(|nth| format!("{nth:02000}"));
+    for count in [600, 4_097] {
+        let keys: Vec<_> = (0..count).map(|nth| format!("{nth:02000}")).collect();
+        let adds: Vec<_> = keys[..600].iter().map(|key| format!("SADD {key} a b")).collect();
         let keys = keys.join(" ");
         client.ask(&adds.join("; "));
         assert!(
-            client.ask(&format!("MULTI; DEL {keys}; EXEC")).contains("would exceed 20000 bytes")
+            client
+                .ask(&format!("MULTI; DEL {keys}; EXEC"))
+                .ends_with("DEL and UNLINK take any number of keys")
         );
         assert!(
             client.ask(&format!("DEL {keys} {}", "k".repeat(2_049))).starts_with("ERR key exceeds")
         );
         assert_eq!(
-            client.ask(&format!("SET 0 a; UNLINK {keys} 0; SET 1 b; KEYS *; DEL 1")),
-            "OK; 100; OK; [1]; 1"
+            client.ask(&format!(
+                "SET {first} a; UNLINK {keys} {first}; SET {second} b; DBSIZE; DEL {second}"
+            )),
+            "OK; 600; OK; 1; 1"
         );
     }
 }

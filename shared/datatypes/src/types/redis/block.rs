@@ -23,6 +23,12 @@ const PREFIX: &str = r#"{"n"#;
 /// The decimal digits of a block's number. Leading zeros make the paths sort by it.
 const DIGITS: usize = 6;
 
+/// A longer number follows this mark, which sorts after the digits.
+const LONG_NUMBER: char = '_';
+
+/// The blocks of bits that every protocol with blocks reads. They cover 16 MiB.
+const FIRST_BLOCKS: usize = 1 << 17;
+
 /// The meaning of a block's levels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BlockKind {
@@ -59,10 +65,10 @@ impl BlockKind {
         }
     }
 
-    /// Returns the numbers of its blocks. Those of bits cover the longest value that the settings allow.
+    /// Returns the numbers of its blocks. Those of bits cover Redis's offsets, which have 32 bits.
     pub const fn numbers(self) -> Range<usize> {
         match self {
-            Self::Bits => 0..8 * (16 << 20) / self.slots(),
+            Self::Bits => 0..u32::MAX as usize / self.slots() + 1,
             Self::Registers => 0..HyperLogLog::REGISTERS / self.slots(),
         }
     }
@@ -77,7 +83,12 @@ impl BlockId {
     /// Returns the path of its leaf.
     pub fn path(self) -> Path {
         let letter = if self.kind == BlockKind::Bits { 'b' } else { 'r' };
-        Path::from_checked(&format!(r#"{PREFIX}{letter}{:0DIGITS$}":0}}"#, self.number))
+        let number = self.number;
+        Path::from_checked(&if has_short_form(number) {
+            format!(r#"{PREFIX}{letter}{number:0DIGITS$}":0}}"#)
+        } else {
+            format!(r#"{PREFIX}{letter}{LONG_NUMBER}{number}":0}}"#)
+        })
     }
 
     /// Returns its first bit or register.
@@ -86,9 +97,27 @@ impl BlockId {
     }
 }
 
+fn has_short_form(number: usize) -> bool {
+    number < 1_000_000
+}
+
+/// Reads a block's number, which has only one spelling.
+fn parse_number(text: &str) -> Option<usize> {
+    let long = text.strip_prefix(LONG_NUMBER);
+    let digits = long.unwrap_or(text);
+    let number = digits.parse().ok()?;
+    let is_canonical = has_short_form(number) == long.is_none()
+        && digits.len() == DIGITS + usize::from(long.is_some())
+        && !digits.starts_with('+');
+    is_canonical.then_some(number)
+}
+
 impl Block {
     /// The first protocol that reads a block.
     pub const PROTOCOL_MIN: u8 = 5;
+
+    /// The bytes of a string that one block of bits covers.
+    pub const STRING_BYTES: usize = BlockKind::Bits.slots() / 8;
 
     /// Returns the offsets in the string to which it writes `bit`, as the block `id`.
     pub fn offsets_of(&self, id: BlockId, bit: bool) -> Vec<usize> {
@@ -119,9 +148,8 @@ impl Path {
             ("r", digits) => (BlockKind::Registers, digits),
             _ => return None,
         };
-        let number = digits.parse().ok()?;
-        let is_canonical = digits.len() == DIGITS && !digits.starts_with('+');
-        (is_canonical && self.role() == LeafRole::Values && kind.numbers().contains(&number))
+        let number = parse_number(digits)?;
+        (self.role() == LeafRole::Values && kind.numbers().contains(&number))
             .then_some(BlockId { kind, number })
     }
 }
@@ -131,6 +159,12 @@ impl Delta {
     pub fn touches_blocks(&self) -> bool {
         let DeltaBody::Redis(delta) = &self.body else { return false };
         delta.touched.keys().any(|path| path.block().is_some())
+    }
+
+    /// True if it writes or removes a block that needs [`ItemLimits::LONG_STRINGS_PROTOCOL_MIN`](crate::ItemLimits).
+    pub fn touches_late_blocks(&self) -> bool {
+        let DeltaBody::Redis(delta) = &self.body else { return false };
+        delta.touched.keys().filter_map(Path::block).any(|id| id.number >= FIRST_BLOCKS)
     }
 }
 

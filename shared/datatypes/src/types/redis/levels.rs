@@ -16,6 +16,11 @@ impl Levels {
         planes.len().is_multiple_of(width).then(|| Self { width, planes: planes.into() })
     }
 
+    /// Returns the levels of bits that were set at most once.
+    pub(super) fn of_bits(bytes: &[u8]) -> Self {
+        Self { width: bytes.len(), planes: bytes.into() }
+    }
+
     /// Returns the bytes of one plane. Later slots have the level 0.
     pub fn width(&self) -> usize {
         self.width

@@ -47,11 +47,31 @@ impl Edit {
             bytes += name.len() + element.base().map_or(0, |value| value.len());
         }
         bytes += self.blocks.values().map(|levels| levels.planes().len()).sum::<usize>();
-        let is_removal = self.clears || self.has_expired || self.spared.is_some();
-        let removed = state.filter(|state| is_removal || state.has_hidden_data());
+        let removed = state.filter(|state| self.is_removal() || state.has_hidden_data());
         Work::of_cells(self.written_elements())
             + Work::of_bytes(bytes)
             + removed.map_or(Work::NONE, ItemState::removal_work)
+    }
+
+    /// True if it removes elements without naming them.
+    fn is_removal(&self) -> bool {
+        self.clears || self.has_expired || self.spared.is_some()
+    }
+}
+
+impl Operation {
+    /// True if it is [drafted](Self::is_drafted), and [`ItemLimits::with_short_removals`] may shorten its delta.
+    pub fn removes_leaves_of(&self, state: &ItemState) -> bool {
+        matches!(self, Self::Redis(edit) if edit.is_removal()) && state.leaf_count() > 0
+    }
+
+    /// Returns the length of the longest string or element that it writes or extends, if it is [drafted](Self::is_drafted).
+    pub fn longest_drafted_bytes(&self) -> usize {
+        let Self::Redis(edit) = self else { return 0 };
+        let values = edit.elements.values().filter_map(ElementEdit::base);
+        let strings = edit.string.iter().chain(edit.elements.keys()).chain(values);
+        let ends = edit.blocks.iter().map(|(id, levels)| id.start() / 8 + levels.width());
+        strings.map(|string| string.len()).chain(ends).max().unwrap_or(0)
     }
 }
 
@@ -87,7 +107,11 @@ impl RedisState {
             Some(kind) => edit.spared.clone().unwrap_or(Spared::Kind(kind)),
             None => Spared::Nothing,
         };
-        let Removal { mut touched, clears } = self.removal(&spared, limits);
+        // The removal must leave room for the new string.
+        let string_bytes = edit.string.as_ref().map_or(0, |string| string.len());
+        let value_bytes_max = limits.value_bytes_max.max(string_bytes);
+        let Removal { mut touched, clears } =
+            self.removal(&spared, &ItemLimits { value_bytes_max, ..*limits });
         if let Some(counter) = &edit.counter {
             self.edit_counter(author, counter.by, kept, &mut touched);
         }

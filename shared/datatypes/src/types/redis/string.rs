@@ -3,14 +3,17 @@
 //! The parts apply in one order, as if the commands had run in it: the winning `SET`, the increments, the registers of
 //! `PFADD`, and the bits of `SETBIT`. Registers that meet a value which is no HyperLogLog have lost.
 
+use core::iter::successors;
 use core::ops::Range;
 use std::collections::BTreeMap;
 
 use super::elements::Elements;
-use super::{BlockId, BlockKind, Bytes, HyperLogLog, HyperLogLogError, Levels, RedisState};
+use super::{Block, BlockId, BlockKind, Bytes, HyperLogLog, HyperLogLogError, Levels, RedisState};
 
-/// The bytes of a string that one block covers.
-const BLOCK_BYTES: usize = BlockKind::Bits.slots() / 8;
+const BLOCK_BYTES: usize = Block::STRING_BYTES;
+
+/// A reader of a long bitmap takes this many bytes at a time.
+const CHUNK_BYTES: usize = 32 * BLOCK_BYTES;
 
 /// The parts of a string. A missing string is empty.
 #[derive(Clone, Debug)]
@@ -71,6 +74,42 @@ impl StringParts<'_> {
         bytes
     }
 
+    /// Returns the first short range within `bytes` that may hold a 1. Only zeros precede it there.
+    pub fn next_chunk(&self, bytes: Range<usize>) -> Option<Range<usize>> {
+        let mut start = bytes.start;
+        if start >= self.estimated_bytes_without_bits() {
+            let kind = BlockKind::Bits;
+            let numbers = start / BLOCK_BYTES..bytes.end.max(start).div_ceil(BLOCK_BYTES);
+            let stored = self.stored.and_then(|stored| {
+                stored.cells.blocks(kind, numbers.clone()).find_map(|(path, _)| path.block())
+            });
+            let edited = self.edited(kind, numbers).next().map(|(id, _)| *id);
+            start = start.max(stored.into_iter().chain(edited).min()?.number * BLOCK_BYTES);
+        }
+        (start < bytes.end).then(|| start..bytes.end.min(start + CHUNK_BYTES))
+    }
+
+    /// Returns the numbers and bytes of the string's blocks, from the number `first` on. It skips those without a 1,
+    /// except the last, which tells the length.
+    pub fn blocks(&self, first: usize) -> impl Iterator<Item = (usize, Bytes)> {
+        let end = self.bytes();
+        let chunks =
+            successors(self.next_chunk(first.saturating_mul(BLOCK_BYTES)..end), move |chunk| {
+                self.next_chunk(chunk.end..end)
+            });
+        chunks.flat_map(move |chunk| {
+            let bytes = self.read(chunk.clone());
+            let is_needed = |(number, block): &(usize, &[u8])| {
+                (number + 1) * BLOCK_BYTES >= end || block.iter().any(|byte| *byte != 0)
+            };
+            let blocks = (chunk.start / BLOCK_BYTES..).zip(bytes.chunks(BLOCK_BYTES));
+            blocks
+                .filter(is_needed)
+                .map(|(number, block)| (number, block.into()))
+                .collect::<Vec<_>>()
+        })
+    }
+
     /// Reads the string as a HyperLogLog. A missing string is an empty one.
     pub fn hyperloglog(&self) -> Result<HyperLogLog, HyperLogLogError> {
         if self.has(BlockKind::Bits) {
@@ -89,8 +128,12 @@ impl StringParts<'_> {
 
     /// Estimates its length from above, without reading its registers.
     pub(super) fn estimated_bytes(&self) -> usize {
+        self.estimated_bytes_without_bits().max(self.end_of_bits())
+    }
+
+    fn estimated_bytes_without_bits(&self) -> usize {
         let registers = if self.has(BlockKind::Registers) { HyperLogLog::DENSE_BYTES } else { 0 };
-        self.bytes_without_registers().max(registers)
+        self.plain.as_ref().map_or(0, |plain| plain.len()).max(registers)
     }
 
     fn without_bits(&self) -> Option<Bytes> {

@@ -9,6 +9,9 @@ use super::{BlockId, BlockKind, HyperLogLog, Kind, Levels, RedisState, Reset, Sh
 use crate::json::escaped;
 use crate::{DataType, ItemState, JsonText, Pointer, WriteId};
 
+/// A longer bitmap shows only its length. A few stored bytes would otherwise become gigabytes of JSON.
+pub(super) const SHOWN_BITMAP_BYTES_MAX: usize = 16 << 20;
+
 /// A Redis key, or a part of one.
 #[derive(Clone, Copy, Debug, Eq)]
 pub enum Value<'a> {
@@ -44,17 +47,40 @@ impl DataType {
 }
 
 impl ItemState {
-    /// Returns the type and the length of a Redis collection that has more than `bytes_max`, and its latest write.
-    pub fn summary_above(&self, bytes_max: usize) -> Option<(JsonText, WriteId)> {
+    /// Returns the type and the length of a Redis collection or bitmap that exceeds its limit, and its latest write.
+    pub fn summary_above(
+        &self,
+        collection_bytes_max: usize,
+        bitmap_bytes_max: usize,
+    ) -> Option<(JsonText, WriteId)> {
         let key = self.redis()?;
         let kind = key.kind()?;
-        if kind == Kind::String || Value::Key(kind, key).bytes() <= bytes_max {
+        let is_above = if kind == Kind::String {
+            key.is_bitmap_above(bitmap_bytes_max)
+        } else {
+            Value::Key(kind, key).bytes() > collection_bytes_max
+        };
+        if !is_above {
             return None;
         }
         let (_, written) = self.visible(crate::Presence::Added)?;
-        let length = key.shown_ranks(kind).len();
+        Some((key.summary(kind), written))
+    }
+}
+
+impl RedisState {
+    fn is_bitmap_above(&self, bytes_max: usize) -> bool {
+        self.elements.has_bits && self.string_parts().estimated_bytes() > bytes_max
+    }
+
+    fn summary(&self, kind: Kind) -> JsonText {
+        let length = if kind == Kind::String {
+            self.string_parts().bytes()
+        } else {
+            self.shown_ranks(kind).len()
+        };
         let json = format!(r#"{{"type":"{}","length":{length},"value":null}}"#, kind.name());
-        Some((JsonText::from_checked(&json), written))
+        JsonText::from_checked(&json)
     }
 }
 
@@ -91,6 +117,9 @@ impl Value<'_> {
 
     pub(crate) fn to_json(self) -> JsonText {
         let kind = match self {
+            Self::Key(Kind::String, key) if key.is_bitmap_above(SHOWN_BITMAP_BYTES_MAX) => {
+                return key.summary(Kind::String);
+            }
             Self::Key(kind, _) | Self::Element(kind, _) | Self::Increments(kind, ..) => kind,
             Self::Block(..) => Kind::String,
         };
@@ -168,6 +197,11 @@ impl PartialEq for Value<'_> {
                 })
             });
             return ours.eq(theirs);
+        }
+        if let (Self::Key(Kind::String, ours), Self::Key(Kind::String, theirs)) = (*self, *other)
+            && ours.is_bitmap_above(SHOWN_BITMAP_BYTES_MAX)
+        {
+            return ours.string_parts().blocks(0).eq(theirs.string_parts().blocks(0));
         }
         self.to_json() == other.to_json()
     }

@@ -17,7 +17,7 @@ use tombolo_resolvers::ResolverKind;
 use super::changes::{change, eu, stamp, us};
 use super::golden;
 
-pub(crate) const NAMES: [&str; 9] = [
+pub(crate) const NAMES: [&str; 10] = [
     "change-redis",
     "row-redis",
     "redis-message",
@@ -27,6 +27,7 @@ pub(crate) const NAMES: [&str; 9] = [
     "redis-acquisitions",
     "change-redis-blocks",
     "row-redis-blocks",
+    "change-redis-late-blocks",
 ];
 
 fn bytes(text: &str) -> Arc<[u8]> {
@@ -207,6 +208,24 @@ fn blocks() {
     let sealed = seal(change.clone()).unwrap();
     assert_eq!(decode_change(&golden("change-redis-blocks", &sealed.bytes)), Ok(change));
     assert_eq!(decode_row(&golden("row-redis-blocks", &encode_row(&state).unwrap())), Ok(state));
+}
+
+#[test]
+fn blocks_beyond_16_mib() {
+    let change = |offsets: &[usize]| {
+        let edit =
+            |draft: &mut Draft| offsets.iter().for_each(|at| assert!(!draft.set_bit(*at, true)));
+        change_of(vec![write(
+            &mut ItemState::new(DataType::Redis),
+            us(),
+            &ItemLimits::default(),
+            &edit,
+        )])
+    };
+    assert_eq!([(1 << 27) - 1, 1 << 27].map(|offset| change(&[offset]).protocol_min()), [5, 6]);
+    let change = change(&[1 << 27, 1_024_000_000]);
+    let sealed = seal(change.clone()).unwrap();
+    assert_eq!(decode_change(&golden("change-redis-late-blocks", &sealed.bytes)), Ok(change));
 }
 
 #[test]

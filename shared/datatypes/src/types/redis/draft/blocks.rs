@@ -43,6 +43,12 @@ impl Draft {
         old
     }
 
+    /// Extends the string by a block of bits, with at most [`Block::STRING_BYTES`](crate::redis::Block). Its number must be among the
+    /// [numbers](BlockKind::numbers), and it must begin at or after the string's end.
+    pub fn append_block(&mut self, number: usize, bytes: &[u8]) {
+        self.write_block(BlockId { kind: BlockKind::Bits, number }, Levels::of_bits(bytes));
+    }
+
     /// Raises registers of a HyperLogLog, which should ascend. Returns true if one rose, or the key is new.
     pub fn raise_registers(&mut self, registers: &[Register]) -> Result<bool, HyperLogLogError> {
         let mut string = self.string_parts();

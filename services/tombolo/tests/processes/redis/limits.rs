@@ -1,0 +1,90 @@
+//! Long strings, long bitmaps and many keys work with the default limits, in every region.
+
+use serde_json::json;
+
+use super::{await_reply, define_with_home, start_alone};
+use crate::support::{CliRun, Distance, LocalCluster, RespClient, WAIT_TIMEOUT, listen_for_redis};
+
+const STRING_BYTES: usize = 5 << 20;
+
+/// Starts regions that wait long for their homes, so that a busy machine fails no large write.
+fn start_patient() -> LocalCluster {
+    LocalCluster::start_with(Distance::None, &|settings| {
+        listen_for_redis(settings);
+        settings.replication.forward_timeout = WAIT_TIMEOUT;
+    })
+}
+
+#[test]
+fn the_longest_string_and_bitmap_pass_a_home_a_restart_and_an_export() {
+    let mut cluster = start_patient();
+    define_with_home(&cluster, 0, "sync");
+    let mut b = RespClient::to(cluster.at("b"));
+    let value = "x".repeat(STRING_BYTES);
+    assert_eq!(b.ask(&format!("SET s old; SET s {value}; HSET h f {value}")), "OK; OK; 1");
+    assert!(b.ask("APPEND s x").ends_with("(5242880 bytes); see redis.string_bytes_max"));
+    assert_eq!(b.ask("RENAME s string; COPY string copy DB 1"), "OK; 1");
+    assert_eq!(b.ask("SETBIT b 10000000 1; SETBIT b 4294967295 1; RENAME b bits"), "0; 0; OK");
+
+    let reads = "STRLEN string; HSTRLEN h f; STRLEN bits; BITCOUNT bits; BITPOS bits 1";
+    let expected = "5242880; 5242880; 536870912; 2; 10000000";
+    cluster.at_mut("c").crash_and_start();
+    await_reply(&mut RespClient::to(cluster.at("c")), reads, expected);
+    assert!(b.ask("GET string") == value);
+
+    let a = cluster.at("a");
+    let item = a.get("/v1/tables/redis-0/items/bits");
+    assert_eq!((&item["length"], &item["value"]), (&json!(536_870_912), &json!(null)));
+    let export = CliRun::at(a, &["export", "redis-0", "--whole"]).expect(0).out;
+    assert_eq!(b.ask("FLUSHDB"), "OK");
+    CliRun::with_input(a, &["put", "redis-0", "--from", "-"], &export).expect(0);
+    await_reply(&mut b, reads, expected);
+}
+
+#[test]
+fn a_transaction_and_a_script_delete_fifty_thousand_keys_through_a_home() {
+    let cluster = start_patient();
+    define_with_home(&cluster, 0, "sync");
+    let mut client = RespClient::to(cluster.at("b"));
+    let keys: Vec<_> = (0..50_000).map(|nth| format!("site:posts:{nth}")).collect();
+    let fill = format!("MSET {} text", keys.join(" text "));
+
+    assert_eq!(client.ask(&fill), "OK");
+    let deletions: Vec<_> =
+        keys.chunks(1_000).map(|keys| format!("DEL {}", keys.join(" "))).collect();
+    let replies = client.ask(&format!("MULTI; {}; EXEC; DBSIZE", deletions.join("; ")));
+    assert!(replies.ends_with("1000 1000]; 0"), "{replies}");
+
+    let script = "for _, key in ipairs(redis.call('KEYS', 'site:*')) do redis.call('DEL', key) end";
+    assert_eq!(client.ask(&fill), "OK");
+    client.send(&[vec!["EVAL", script, "0"]]).unwrap();
+    assert_eq!(client.next_text(), "nil");
+    await_reply(&mut RespClient::to(cluster.at("c")), "DBSIZE", "0");
+}
+
+#[test]
+fn a_collection_that_can_be_copied_can_be_renamed() {
+    // A change then holds 3 MiB.
+    let cluster = start_alone(&|settings| {
+        settings.http.value_bytes_max = 64 << 10;
+        settings.items.item_bytes_max = 1 << 20;
+        settings.items.redis_bytes_max = 8 << 20;
+    });
+    let mut client = RespClient::to(cluster.at("a"));
+    let mut field = 0;
+    for bytes in [256 << 10, 32 << 10, 4 << 10, 512, 64] {
+        loop {
+            field += 1;
+            client.call(&format!("HSET h {field} {}", "x".repeat(bytes)));
+            if client.ask("COPY h copy") != "1" {
+                break;
+            }
+            client.call("DEL copy");
+        }
+        assert_eq!(client.ask(&format!("HDEL h {field}")), "1");
+    }
+    assert_eq!(client.ask("RENAME h moved; EXISTS h"), "OK; 0");
+    let replies = client.ask(&format!("HSET moved more {}; RENAME moved h", "x".repeat(8 << 10)));
+    assert!(replies.ends_with("so move its elements in parts"), "{replies}");
+    assert_eq!(client.ask("EXISTS h; EXISTS moved"), "0; 1");
+}
