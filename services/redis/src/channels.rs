@@ -8,7 +8,7 @@ mod outbox;
 mod remote;
 mod waiting;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use tokio::sync::Notify;
@@ -88,22 +88,24 @@ pub(crate) struct Channels {
 }
 
 impl Channels {
-    /// A user gets `percent` of the room for patterns.
+    /// Subscribes `outbox` to all of the `added` names, or to none. A user gets `percent` of the room for patterns.
     pub(crate) fn subscribe(
         &self,
         by: SubscribeBy,
-        name: &Bytes,
+        added: &BTreeSet<&Bytes>,
         outbox: &Arc<SubscriberOutbox>,
         percent: usize,
     ) -> Result<(), Reply> {
         let mut subscriptions = lock(&self.subscriptions);
         let names = subscriptions.get_mut(by);
-        if by == SubscribeBy::Pattern && !names.contains_key(name) {
-            let used_bytes = bytes_of(names) + name.len();
+        if by == SubscribeBy::Pattern && added.iter().any(|name| !names.contains_key(*name)) {
+            let new = added.iter().filter(|name| !names.contains_key(**name));
+            let new_bytes: usize = new.map(|name| name.len()).sum();
+            let used_bytes = bytes_of(names) + new_bytes;
             let principal = lock(&outbox.principal).clone();
             if let Some(user) = principal.filter(|principal| principal.is_user()) {
                 let limit = PoolLimit::new("patterns", CHANNEL_PATTERNS_BYTES_MAX, percent);
-                let held_bytes = bytes_held_by(&user, names) + name.len();
+                let held_bytes = bytes_held_by(&user, names) + new_bytes;
                 limit.check_share(used_bytes, held_bytes).map_err(share_refusal)?;
             }
             if used_bytes > CHANNEL_PATTERNS_BYTES_MAX {
@@ -112,7 +114,9 @@ impl Channels {
                 )));
             }
         }
-        names.entry(name.clone()).or_default().push(Arc::clone(outbox));
+        for name in added {
+            names.entry(Bytes::clone(name)).or_default().push(Arc::clone(outbox));
+        }
         Ok(())
     }
 

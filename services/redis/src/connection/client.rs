@@ -16,6 +16,9 @@ use crate::lock;
 /// The longest name of a connection or of its library.
 const NAME_BYTES: usize = 1_024;
 
+/// The subject of the error for a bad name.
+pub(super) const CLIENT_NAMES: &str = "Client names";
+
 /// The setting of `CLIENT REPLY`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum ReplyMode {
@@ -62,8 +65,8 @@ impl RedisConnection<'_> {
         }
     }
 
-    pub(super) fn set_name(&self, name: &Bytes) -> CommandResult {
-        lock(&self.entry.facts).name = parse_name("Client names", name)?;
+    fn set_name(&self, name: &Bytes) -> CommandResult {
+        lock(&self.entry.facts).name = parse_name(CLIENT_NAMES, name)?;
         Ok(Reply::OK)
     }
 
@@ -115,7 +118,7 @@ impl RedisConnection<'_> {
     }
 }
 
-fn parse_name(subject: &str, name: &Bytes) -> Result<Option<Bytes>, Reply> {
+pub(super) fn parse_name(subject: &str, name: &Bytes) -> Result<Option<Bytes>, Reply> {
     if name.len() > NAME_BYTES {
         return Err(Reply::error(format!("ERR the name exceeds {NAME_BYTES} bytes")));
     }

@@ -10,12 +10,15 @@ use tombolo_settings::KeyspaceEvents;
 
 use super::RedisConnection;
 use super::commands::{CommandResult, subcommand, unknown_subcommand};
-use crate::error::excerpt;
+use crate::ServerState;
+use crate::error::{excerpt, integer};
 
 type Getter = fn(&RedisConnection<'_>) -> String;
 
-/// Checks the grant and the value, and then sets it.
-type Setter = fn(&RedisConnection<'_>, &[u8]) -> Result<(), Reply>;
+/// Checks the grant and the value. It changes nothing yet, because a later parameter may be refused.
+type Setter = fn(&RedisConnection<'_>, &[u8]) -> Result<ParameterChange, Reply>;
+
+type ParameterChange = Box<dyn FnOnce(&ServerState)>;
 
 struct ConfigParameter {
     name: &'static str,
@@ -27,10 +30,6 @@ const fn fixed(name: &'static str, get: Getter) -> ConfigParameter {
     ConfigParameter { name, get, set: None }
 }
 
-#[expect(
-    clippy::redundant_closure_for_method_calls,
-    reason = "a method's path would fix the lifetime"
-)]
 static PARAMETERS: &[ConfigParameter] = &[
     ConfigParameter {
         name: "notify-keyspace-events",
@@ -40,7 +39,7 @@ static PARAMETERS: &[ConfigParameter] = &[
     ConfigParameter {
         name: "tracking-table-max-keys",
         get: |connection| connection.server.with_tracking(|table| table.keys_max()).to_string(),
-        set: Some(|connection, value| connection.set_tracked_keys_max(value)),
+        set: Some(set_tracked_keys_max),
     },
     fixed("save", |_| String::new()),
     fixed("appendonly", |_| "yes".to_owned()),
@@ -60,19 +59,30 @@ static PARAMETERS: &[ConfigParameter] = &[
 ];
 
 /// Applications add the letters that they need at their start. Only an operator can take away those of another.
-fn set_keyspace_events(connection: &RedisConnection<'_>, value: &[u8]) -> Result<(), Reply> {
+fn set_keyspace_events(
+    connection: &RedisConnection<'_>,
+    value: &[u8],
+) -> Result<ParameterChange, Reply> {
     let setting = String::from_utf8_lossy(value).parse::<KeyspaceEvents>().map_err(|error| {
         Reply::error(format!("ERR CONFIG SET failed: 'notify-keyspace-events': {error}"))
     })?;
     let grants = connection.client.context.grants();
-    let events = &connection.server.events;
     if grants.check_unconfined(Scope::Operate).is_ok() {
-        events.set(|_| setting);
-    } else {
-        grants.check_some_table(Scope::Write).map_err(error_reply)?;
-        events.set(|present| present.union(setting));
+        return Ok(Box::new(move |server| server.events.set(|_| setting)));
     }
-    Ok(())
+    grants.check_some_table(Scope::Write).map_err(error_reply)?;
+    Ok(Box::new(move |server| server.events.set(|present| present.union(setting))))
+}
+
+fn set_tracked_keys_max(
+    connection: &RedisConnection<'_>,
+    value: &[u8],
+) -> Result<ParameterChange, Reply> {
+    connection.client.context.grants().check_unconfined(Scope::Operate).map_err(error_reply)?;
+    let Ok(keys_max) = integer(value)?.try_into() else {
+        return Err(Reply::error("ERR tracking-table-max-keys cannot be negative"));
+    };
+    Ok(Box::new(move |server| server.with_tracking(|table| table.set_keys_max(keys_max))))
 }
 
 impl RedisConnection<'_> {
@@ -126,7 +136,7 @@ impl RedisConnection<'_> {
             named.push(parameter.name);
             let present = (parameter.get)(self);
             if let Some(set) = parameter.set {
-                changes.push((set, value));
+                changes.push(set(self, value)?);
             } else if !value.eq_ignore_ascii_case(present.as_bytes()) {
                 if name.starts_with("maxmemory") {
                     let table = tombolo_redis_executor::table_of(self.client.database);
@@ -142,8 +152,8 @@ impl RedisConnection<'_> {
                 return refusal(&format!("is '{present}', and a Redis client cannot change it"));
             }
         }
-        for (set, value) in changes {
-            set(self, value)?;
+        for change in changes {
+            change(&self.server);
         }
         Ok(Reply::OK)
     }

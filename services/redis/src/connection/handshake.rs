@@ -6,6 +6,7 @@ use tombolo_resp::{Bytes, Protocol, Reply, parse_integer};
 
 use super::RedisConnection;
 use super::client::ReplyMode;
+use super::client::{CLIENT_NAMES, parse_name};
 use super::commands::{CommandResult, subcommand};
 use super::info::VERSION;
 use crate::error::{integer, refused, syntax};
@@ -63,7 +64,7 @@ impl RedisConnection<'_> {
                     arguments = &rest[2..];
                 }
                 "setname" if !rest.is_empty() => {
-                    name = rest.first();
+                    name = Some(parse_name(CLIENT_NAMES, &rest[0])?);
                     arguments = &rest[1..];
                 }
                 _ => {
@@ -79,7 +80,7 @@ impl RedisConnection<'_> {
             return Err(Reply::error("NOAUTH send AUTH first, or HELLO 3 AUTH default TOKEN"));
         }
         if let Some(name) = name {
-            self.set_name(name)?;
+            lock(&self.entry.facts).name = name;
         }
         // Queued invalidations have the form of the earlier protocol.
         self.send_all_messages();

@@ -67,22 +67,28 @@ impl Subscriptions {
         self.subscribed.get(by).iter().cloned().collect()
     }
 
-    fn add(&mut self, by: SubscribeBy, name: &Bytes) -> Result<(), Reply> {
-        if !self.subscribed.get(by).contains(name) {
-            let percent = self.server.region.settings().jwt.pool_percent_max;
-            self.server.channels_of(&self.client).subscribe(by, name, &self.outbox, percent)?;
+    /// Subscribes to all of `names`, or to none. Returns those that are new.
+    fn add<'n>(
+        &mut self,
+        by: SubscribeBy,
+        names: &'n [Bytes],
+    ) -> Result<BTreeSet<&'n Bytes>, Reply> {
+        let added = names.iter().filter(|name| !self.subscribed.get(by).contains(*name)).collect();
+        let percent = self.server.region.settings().jwt.pool_percent_max;
+        self.server.channels_of(&self.client).subscribe(by, &added, &self.outbox, percent)?;
+        for &name in &added {
             self.subscribed.get_mut(by).insert(name.clone());
             self.bytes += SUBSCRIPTION_BYTES + name.len();
             self.server.metrics.subscriptions.inc();
             if self.client.socket.is_to_sentinel() {
-                return Ok(());
+                continue;
             }
             self.server.peers.add_subscribers(by, name, 1);
             if by.may_get_events(name) {
                 self.server.events.add_listener(Audience::Subscription);
             }
         }
-        Ok(())
+        Ok(added)
     }
 
     fn remove(&mut self, by: SubscribeBy, name: &[u8]) {
@@ -100,7 +106,14 @@ impl Subscriptions {
         }
     }
 
-    fn confirmation(&self, by: SubscribeBy, verb: &str, name: Option<&Bytes>) -> Reply {
+    /// Its count leaves out the subscriptions that are `unconfirmed` yet.
+    fn confirmation(
+        &self,
+        by: SubscribeBy,
+        verb: &str,
+        name: Option<&Bytes>,
+        unconfirmed: usize,
+    ) -> Reply {
         let verb = match by {
             SubscribeBy::Name => verb.to_owned(),
             SubscribeBy::Pattern => format!("p{verb}"),
@@ -108,7 +121,11 @@ impl Subscriptions {
         };
         let shards = self.subscribed.shards.len();
         let count = if by == SubscribeBy::Shard { shards } else { self.count() - shards };
-        Reply::Push(vec![Reply::bulk(verb), name.cloned().into(), Reply::count(count)])
+        Reply::Push(vec![
+            Reply::bulk(verb),
+            name.cloned().into(),
+            Reply::count(count - unconfirmed),
+        ])
     }
 }
 
@@ -139,19 +156,36 @@ impl RedisConnection<'_> {
         }
     }
 
+    /// Confirms each name, or refuses all with one error. Clients take a second error for the next command's reply.
     pub(super) async fn subscribe(
         &mut self,
         by: SubscribeBy,
         names: &[Bytes],
     ) -> Result<(), Closed> {
+        if let Err(error) = names.iter().try_for_each(|name| self.check_subscription(by, name)) {
+            self.send(error);
+            return Ok(());
+        }
+        // Only patterns can lack room, and they take little memory. Channels are added as their memory is reserved.
+        let step = if by == SubscribeBy::Pattern { names.len() } else { 1 };
+        for names in names.chunks(step) {
+            match self.subscriptions.add(by, names) {
+                Ok(added) => self.confirm(by, names, added).await?,
+                Err(error) => self.send(error),
+            }
+        }
+        Ok(())
+    }
+
+    async fn confirm(
+        &mut self,
+        by: SubscribeBy,
+        names: &[Bytes],
+        mut added: BTreeSet<&Bytes>,
+    ) -> Result<(), Closed> {
         for name in names {
-            let added =
-                self.check_subscription(by, name).and_then(|()| self.subscriptions.add(by, name));
-            let reply = match added {
-                Ok(()) => self.subscriptions.confirmation(by, "subscribe", Some(name)),
-                Err(error) => error,
-            };
-            self.send(reply);
+            added.remove(name);
+            self.send(self.subscriptions.confirmation(by, "subscribe", Some(name), added.len()));
             self.wait_for_room().await?;
             while self.lacks_memory() {
                 self.wait(pin!(pending())).await?;
@@ -167,7 +201,7 @@ impl RedisConnection<'_> {
     ) -> Result<(), Closed> {
         let names = if names.is_empty() { self.subscriptions.all(by) } else { names.to_vec() };
         if names.is_empty() {
-            self.send(self.subscriptions.confirmation(by, "unsubscribe", None));
+            self.send(self.subscriptions.confirmation(by, "unsubscribe", None, 0));
         }
         for name in &names {
             self.end_subscription(by, name);
@@ -192,7 +226,7 @@ impl RedisConnection<'_> {
         // After the confirmation, a client would take a message for a reply.
         self.share_facts();
         self.send_all_messages();
-        self.send(self.subscriptions.confirmation(by, "unsubscribe", Some(name)));
+        self.send(self.subscriptions.confirmation(by, "unsubscribe", Some(name), 0));
     }
 
     /// Checks the grant for the names in a `PUBSUB` command.

@@ -10,7 +10,7 @@ use tombolo_resp::{Bytes, Reply};
 
 use super::commands::{CommandResult, unknown_subcommand};
 use super::{Closed, RedisConnection};
-use crate::error::{integer, syntax};
+use crate::error::syntax;
 use crate::events::Audience;
 use crate::tracking::{TrackingMode, TrackingOptions};
 use crate::{ServerState, lock};
@@ -168,15 +168,6 @@ impl RedisConnection<'_> {
             self.pause().await?;
         }
         self.server.with_tracking(|table| table.end_reads(self.entry.id, have_read));
-        Ok(())
-    }
-
-    pub(super) fn set_tracked_keys_max(&self, value: &[u8]) -> Result<(), Reply> {
-        self.client.context.grants().check_unconfined(Scope::Operate).map_err(error_reply)?;
-        let Ok(keys_max) = integer(value)?.try_into() else {
-            return Err(Reply::error("ERR tracking-table-max-keys cannot be negative"));
-        };
-        self.server.with_tracking(|table| table.set_keys_max(keys_max));
         Ok(())
     }
 }

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
+use crate::redis::refusals::{AllCommands, assert_among, refused};
 use crate::support::{
     Distance, LocalCluster, LocalRegion, RespClient, SmallDisk, WAIT_TIMEOUT, eventually, item,
     listen_for_redis,
@@ -175,6 +176,8 @@ fn an_empty_region_behind_a_cut_is_ready_and_denies_no_data() {
             assert!(redis.ask(command).starts_with("LOADING"), "{command}");
         }
         assert_eq!(redis.ask("PING"), "PONG");
+        let requests = AllCommands::of(&mut redis).with("1");
+        assert_among(&refused(b.redis(), "PING", &requests, "LOADING"), "mget del watch flushall");
         cluster.at_mut("b").kill();
     }
 

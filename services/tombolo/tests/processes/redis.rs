@@ -16,6 +16,7 @@ mod lag;
 mod libraries;
 mod limits;
 mod queue;
+pub(crate) mod refusals;
 mod regions;
 mod rest;
 mod restore;

@@ -1,7 +1,7 @@
 //! A blocking Redis client.
 
 use std::io::{self, Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream};
+use std::net::{Shutdown, SocketAddr, TcpStream};
 
 use tombolo_resp::{Reply, ReplyDecodeError, encode_request};
 use tombolo_settings::Settings;
@@ -69,6 +69,16 @@ impl RespClient {
     #[track_caller]
     pub(crate) fn expect_end(&mut self) {
         assert_eq!(self.receive().unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
+    }
+
+    /// Sends no more, and returns all further replies.
+    pub(crate) fn finish(mut self) -> Vec<String> {
+        self.stream.shutdown(Shutdown::Write).unwrap();
+        core::iter::from_fn(|| match self.receive() {
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => None,
+            reply => Some(text(&reply.unwrap())),
+        })
+        .collect()
     }
 
     /// Sends requests in one write.

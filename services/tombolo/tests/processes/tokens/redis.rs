@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::{create, issue, revoke, start_alone};
+use crate::redis::refusals::{AllCommands, assert_among, refused};
 use crate::support::{RespClient, eventually, listen_as_sentinel, listen_for_redis};
 
 #[test]
@@ -231,4 +232,40 @@ fn events_and_invalidations_name_only_granted_keys() {
     assert_eq!(cache.next_text(), "[invalidate [ann:0]]");
     assert_eq!(cache.ask(&format!("AUTH {reader}")), "OK");
     assert_eq!(cache.next_text(), "[invalidate nil]");
+}
+
+#[test]
+fn every_command_that_a_token_forbids_gets_one_error() {
+    let cluster = start_alone(&listen_for_redis);
+    let a = cluster.at("a");
+    let mut all = RespClient::to(a);
+    all.ask(&format!("AUTH {}", create(a, "all")));
+    let requests = AllCommands::of(&mut all).with("1");
+    assert_eq!(refused(a.redis(), "PING", &requests, "NOAUTH").len(), requests.len() - 4);
+
+    let both = ["read", "write"];
+    for (grant, cause, expected) in [
+        (json!({"name": "reader", "scopes": ["read"]}), "NOPERM", "del mset publish"),
+        (
+            json!({"name": "prefix", "scopes": both, "key_prefix": "app:"}),
+            "NOPERM",
+            "mget subscribe psubscribe ssubscribe",
+        ),
+        (json!({"name": "table", "scopes": both, "tables": ["other"]}), "NOPERM", "mget subscribe"),
+    ] {
+        let setup = format!("AUTH {}", issue(a, &grant));
+        assert_among(&refused(a.redis(), &setup, &requests, cause), expected);
+    }
+    assert_eq!(all.ask("DBSIZE"), "0");
+
+    let token = issue(a, &json!({"name": "app", "scopes": both, "key_prefix": "app:"}));
+    let mixed = ["subscribe app:a other:b other:c", "psubscribe app:* other:*"].map(str::to_owned);
+    assert_eq!(refused(a.redis(), &format!("AUTH {token}"), &mixed, "NOPERM").len(), 2);
+    let replies = RespClient::to(a).ask(&format!("HELLO 2 AUTH default {token} SETNAME é; PING"));
+    assert!(replies.starts_with("ERR Client names") && replies.ends_with("required."), "{replies}");
+
+    let slow = issue(a, &json!({"name": "slow", "scopes": ["read"], "requests_per_s_max": 1}));
+    assert!(
+        !refused(a.redis(), &format!("AUTH {slow}; PING; PING"), &requests, "TRYAGAIN").is_empty()
+    );
 }
