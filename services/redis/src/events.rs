@@ -16,6 +16,7 @@ mod schedule;
 mod timers;
 
 use core::time::Duration;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use tokio::sync::{Notify, watch};
@@ -60,6 +61,7 @@ pub(crate) struct Events {
     /// The number of the last work that the notifier has finished.
     finished: watch::Sender<u64>,
     dropped: IntCounter,
+    silent_changes: AtomicU64,
 }
 
 #[derive(Debug, Default)]
@@ -100,10 +102,20 @@ impl Events {
             queued: Notify::new(),
             finished: watch::Sender::new(0),
             dropped,
+            silent_changes: AtomicU64::new(0),
         });
         let listener: Arc<dyn TransitionListener> = events.clone();
         region.transition_slot().set_listener(&listener);
         events
+    }
+
+    /// Counts the flushes, gaps and replaced tables while somebody listened. A subscriber must then read all keys again.
+    pub(crate) fn changes_without_events(&self) -> u64 {
+        self.silent_changes.load(Ordering::Relaxed)
+    }
+
+    fn count_change_without_events(&self) {
+        self.silent_changes.fetch_add(1, Ordering::Relaxed);
     }
 
     pub(crate) fn setting(&self) -> KeyspaceEvents {

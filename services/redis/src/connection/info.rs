@@ -83,6 +83,7 @@ fn server(connection: &RedisConnection<'_>, fields: &mut InfoFields) {
     fields.add("tombolo_version", env!("CARGO_PKG_VERSION"));
     fields.add("tombolo_region", region.name());
     fields.add("tombolo_space", region.settings().space_name());
+    fields.add("tombolo_started_at_ms", region.started_at_ms());
     fields.add("os", std::env::consts::OS);
     fields.add("arch_bits", usize::BITS);
     fields.add("process_id", std::process::id());
@@ -133,6 +134,7 @@ fn stats(connection: &RedisConnection<'_>, fields: &mut InfoFields) {
     fields.add("tracking_total_items", tracked.items);
     fields.add("tracking_total_prefixes", tracked.prefixes);
     fields.add("pubsubshard_channels", server.channels.count(SubscribeBy::Shard));
+    fields.add("tombolo_changes_without_events", server.events.changes_without_events());
 }
 
 fn replication(connection: &RedisConnection<'_>, fields: &mut InfoFields) {

@@ -95,12 +95,14 @@ impl<'a> Notifier<'a> {
 
     fn follow_tables(&mut self, tables: DatabaseTables) {
         if self.tables.is_outdated_by(&tables) {
+            self.server.events.count_change_without_events();
             self.server.with_tracking(TrackingTable::invalidate_all);
         }
         self.tables = tables;
     }
 
     fn report_gap(&mut self) {
+        self.server.events.count_change_without_events();
         self.timers.restart();
         self.server.with_tracking(TrackingTable::invalidate_all);
     }
@@ -149,6 +151,9 @@ impl<'a> Notifier<'a> {
     async fn report_commands(&mut self, commands: &CommandEvents, mut keys: Vec<DatabaseKey>) {
         let database = (0..DATABASES).find(|database| table_of(*database) == commands.table);
         let Some(database) = database else { return };
+        if commands.log.has_flushed || matches!(commands.author, PipelineAuthor::Flush) {
+            self.server.events.count_change_without_events();
+        }
         let author = match commands.author {
             PipelineAuthor::Anyone => None,
             PipelineAuthor::Connection(id) => Some(id),
