@@ -164,6 +164,9 @@ pub(crate) enum CliError {
     RedisRefused { url: String, what: String, error: String },
     #[error("cannot connect to {url}: {cause}")]
     RedisUnreachable { url: String, cause: String },
+    /// Following would not be safe, or a comparison has found differences.
+    #[error("{detail}")]
+    ImportRefused { detail: String },
     /// A load ended early: the region was gone, full or overloaded, or failed.
     #[error(
         "loading stopped at {at}; run the command again when the region accepts writes (items \
@@ -329,6 +332,7 @@ impl CliError {
             | Self::NeedsNewCluster { .. }
             | Self::LeftSpace { .. }
             | Self::RedisRefused { .. }
+            | Self::ImportRefused { .. }
             | Self::TableExists { .. }
             | Self::BeforeJoin { .. }
             | Self::SpaceExists { .. }

@@ -6,7 +6,8 @@ use clap::Args;
 
 /// Copy the keys of a running Redis server, with their TTLs, to a region's Redis listener.
 ///
-/// Keys of the same name are replaced. --token and --ca apply to the region. Exits with 4 if data was not copied.
+/// Keys of the same name are replaced. --token and --ca apply to the target, --to. Exits with 4 if data was not copied.
+/// For the way back, name a region as the source and a Redis server as --to.
 /// Each space has its own listener. With --space, the command checks that --to serves that space.
 #[derive(Debug, Args)]
 pub(crate) struct Import {
@@ -21,4 +22,14 @@ pub(crate) struct Import {
     /// The PEM file of the CA that signed the source's certificate. The default is the system's.
     #[arg(long, value_name = "FILE")]
     pub(crate) source_ca: Option<PathBuf>,
+    /// After the copy, keep up with the source until SIGINT or SIGTERM, and delete the keys that it lacks. The source
+    /// needs `notify-keyspace-events EA`. End the command before the writers switch.
+    #[arg(long)]
+    pub(crate) follow: bool,
+    /// Let --follow begin although the target has keys that the source lacks, and delete those keys.
+    #[arg(long, requires = "follow", conflicts_with = "compare")]
+    pub(crate) delete_extra: bool,
+    /// Write nothing, and name the keys that differ between the source and the target. Exits with 4 if there are any.
+    #[arg(long, conflicts_with = "follow")]
+    pub(crate) compare: bool,
 }

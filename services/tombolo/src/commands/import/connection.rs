@@ -7,9 +7,13 @@ use rustls::{ClientConfig, ClientConnection, StreamOwned};
 use tombolo_resp::{Bytes, Reply, encode_request};
 
 use super::endpoint::RedisEndpoint;
-use crate::client::{ANSWER_BYTES_MAX, ANSWER_TIMEOUT, CONNECT_TIMEOUT};
+use crate::client::{ANSWER_BYTES_MAX, CONNECT_TIMEOUT};
 use crate::failure::CliError;
 use crate::output::plain;
+
+/// The error that stands for a reply that was skipped.
+pub(super) const TOO_LARGE: &str = "it is too large";
+const READ_BUFFER_BYTES: usize = 64 << 10;
 
 trait ReadWrite: Read + Write {}
 
@@ -25,9 +29,9 @@ pub(super) struct RespConnection {
 
 impl RespConnection {
     /// Connects and authenticates.
-    pub(super) fn open(endpoint: &RedisEndpoint<'_>) -> Result<Self, CliError> {
+    pub(super) fn open(endpoint: &RedisEndpoint) -> Result<Self, CliError> {
         let RedisEndpoint { url, has_tls, ca, user, password, .. } = endpoint;
-        let tls = has_tls.then(|| tombolo_tls::client_config(*ca));
+        let tls = has_tls.then(|| tombolo_tls::client_config(ca.as_deref()));
         let mut connection = Self::connect(endpoint, tls.transpose()?).map_err(|error| {
             CliError::RedisUnreachable { url: url.clone(), cause: error.to_string() }
         })?;
@@ -37,21 +41,20 @@ impl RespConnection {
             && let Reply::Error(error) = connection.call(&login)?
         {
             // The rest of an error may quote the command.
-            let kind = error.split(' ').next().unwrap_or_default();
-            return Err(connection.refused("the password or token", kind));
+            return Err(connection.refused("the password or token", error_kind(&error)));
         }
         Ok(connection)
     }
 
-    fn connect(endpoint: &RedisEndpoint<'_>, tls: Option<ClientConfig>) -> anyhow::Result<Self> {
+    fn connect(endpoint: &RedisEndpoint, tls: Option<ClientConfig>) -> anyhow::Result<Self> {
         let mut socket = Err(io::ErrorKind::AddrNotAvailable.into());
         for address in (endpoint.host.as_str(), endpoint.port).to_socket_addrs()? {
             socket = socket.or_else(|_| TcpStream::connect_timeout(&address, CONNECT_TIMEOUT));
         }
         let mut socket = socket?;
         socket.set_nodelay(true)?;
-        socket.set_read_timeout(Some(ANSWER_TIMEOUT))?;
-        socket.set_write_timeout(Some(ANSWER_TIMEOUT))?;
+        socket.set_read_timeout(Some(endpoint.timeout))?;
+        socket.set_write_timeout(Some(endpoint.timeout))?;
         let peer = socket.peer_addr()?;
         let stream: Box<dyn ReadWrite> = if let Some(tls) = tls {
             let mut tls = ClientConnection::new(tls.into(), endpoint.host.clone().try_into()?)?;
@@ -61,19 +64,8 @@ impl RespConnection {
             Box::new(socket)
         };
         let url = endpoint.url.clone();
-        let stream = BufReader::new(stream);
+        let stream = BufReader::with_capacity(READ_BUFFER_BYTES, stream);
         Ok(Self { url, peer, database: 0, queued: Vec::new(), stream })
-    }
-
-    /// Returns the text of `INFO`, which is empty if the user may not ask for it.
-    pub(super) fn info(&mut self) -> Result<String, CliError> {
-        match self.call(&[b"INFO"])? {
-            Reply::Bulk(text) => Ok(String::from_utf8_lossy(&text).into_owned()),
-            Reply::Error(error) if error.starts_with("NOPERM") || error.starts_with("ERR") => {
-                Ok(String::new())
-            }
-            other => Err(self.refused("the connection", &reason(&other))),
-        }
     }
 
     pub(super) fn select(&mut self, database: u32) -> Result<Reply, CliError> {
@@ -85,6 +77,14 @@ impl RespConnection {
             self.database = database;
         }
         Ok(reply)
+    }
+
+    /// Selects a database, or fails.
+    pub(super) fn enter(&mut self, database: u32) -> Result<(), CliError> {
+        match self.select(database)? {
+            Reply::Error(error) => Err(self.refused(&format!("database {database}"), &error)),
+            _ => Ok(()),
+        }
     }
 
     pub(super) fn queue(&mut self, command: &[&[u8]]) {
@@ -107,13 +107,21 @@ impl RespConnection {
         })
     }
 
-    /// Finds the end of the reply first, so that it is decoded only once.
     fn exchange(&mut self) -> io::Result<Reply> {
         if !self.queued.is_empty() {
             self.stream.get_mut().write_all(&self.queued)?;
             self.stream.get_mut().flush()?;
             self.queued.clear();
         }
+        let buffered = self.stream.buffer();
+        let mut rest = buffered;
+        let Ok(reply) = Reply::decode(&mut rest) else { return self.read_reply() };
+        self.stream.consume(buffered.len() - rest.len());
+        Ok(reply)
+    }
+
+    /// Finds the end of the reply first, so that a long one is not decoded again after each read.
+    fn read_reply(&mut self) -> io::Result<Reply> {
         let mut frame = Vec::new();
         let mut missing = 1_u64;
         let mut fits = true;
@@ -141,7 +149,7 @@ impl RespConnection {
             }
         }
         if !fits {
-            return Ok(Reply::error("it is too large"));
+            return Ok(Reply::error(TOO_LARGE));
         }
         Reply::decode(&mut &frame[..]).map_err(io::Error::other)
     }
@@ -151,6 +159,11 @@ impl RespConnection {
     }
 }
 
+/// Returns the first word of an error, such as `NOPERM`.
+pub(super) fn error_kind(error: &str) -> &str {
+    error.split(' ').next().unwrap_or_default()
+}
+
 /// Describes a reply that is not the expected one.
 pub(super) fn reason(reply: &Reply) -> String {
     if let Reply::Error(error) = reply { error } else { "unexpected reply" }.to_owned()
@@ -158,12 +171,20 @@ pub(super) fn reason(reply: &Reply) -> String {
 
 /// Returns all strings of a reply in their order. That of a scan begins with its cursor.
 pub(super) fn strings(reply: Reply) -> Result<Vec<Bytes>, String> {
+    let mut all = Vec::new();
+    collect_strings(reply, &mut all).map(|()| all)
+}
+
+fn collect_strings(reply: Reply, all: &mut Vec<Bytes>) -> Result<(), String> {
     match reply {
-        Reply::Null => Ok(Vec::new()),
-        Reply::Bulk(string) => Ok(vec![string]),
-        Reply::Array(all) => {
-            Ok(all.into_iter().map(strings).collect::<Result<Vec<_>, _>>()?.concat())
+        Reply::Null => {}
+        Reply::Bulk(string) => all.push(string),
+        Reply::Array(parts) => {
+            for part in parts {
+                collect_strings(part, all)?;
+            }
         }
-        other => Err(reason(&other)),
+        other => return Err(reason(&other)),
     }
+    Ok(())
 }

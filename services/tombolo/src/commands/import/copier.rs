@@ -4,114 +4,71 @@ mod large;
 mod streams;
 
 use std::thread;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime};
 
 use indicatif::ProgressBar;
 use tombolo_datatypes::redis::Kind;
 use tombolo_resp::{Bytes, Parser, Reply};
 
+pub(super) use self::large::is_temporary;
 use super::DATABASES;
-use super::connection::{RespConnection, reason, strings};
-use super::key::{EncodedTransaction, ImportedKey, PIECE_ELEMENTS};
+use super::connection::{RespConnection, error_kind, reason, strings};
+use super::deadline::DeadlineCommand;
+use super::key::{BATCH_BYTES, EncodedTransaction, ImportedKey, measure};
+use super::miss::Miss;
+use super::route::{DatabasePair, ServerPair};
+use super::watcher::SourceWatcher;
 use crate::failure::CliError;
-use crate::output::{plain, print_note, progress};
 
-/// The size at which a pipeline is sent, and a piece of a collection ends.
-const BATCH_BYTES: usize = 1 << 20;
-/// The assumed size of an element that has not been read.
-const ELEMENT_BYTES: usize = 128;
 /// The attempts of a write that gets `TRYAGAIN`, and the pause between them.
 const ATTEMPTS: usize = 60;
 const PAUSE: Duration = Duration::from_secs(1);
 
-pub(super) struct Copier {
-    source: RespConnection,
-    target: RespConnection,
-    /// False before Redis 7, which tells only the remaining time.
-    has_deadlines: bool,
-    pub(super) bar: ProgressBar,
-    pub(super) written: u64,
-    pub(super) gone: u64,
-    pub(super) failed: u64,
+pub(super) struct Copier<'a> {
+    source: &'a mut RespConnection,
+    target: &'a mut RespConnection,
+    deadlines: DeadlineCommand,
+    /// It exists while the source is followed.
+    watcher: Option<&'a mut SourceWatcher>,
+    bar: &'a ProgressBar,
+    /// The result for each key so far.
+    pub(super) outcomes: Vec<(Bytes, Result<(), Miss>)>,
 }
 
-/// The reason why a key was not copied.
-enum Miss {
-    /// It has expired or was deleted.
-    Gone,
-    Refused(String),
-    /// No other key can be copied either.
-    Stopped(CliError),
-}
-
-impl From<String> for Miss {
-    fn from(reason: String) -> Self {
-        Self::Refused(reason)
-    }
-}
-
-impl From<CliError> for Miss {
-    fn from(failure: CliError) -> Self {
-        Self::Stopped(failure)
-    }
-}
-
-impl Copier {
+impl<'a> Copier<'a> {
     pub(super) fn new(
-        mut source: RespConnection,
-        target: RespConnection,
-    ) -> Result<Self, CliError> {
-        let has_deadlines = matches!(source.call(&[b"PEXPIRETIME", b"key"])?, Reply::Integer(_));
-        let bar = progress(None);
-        bar.enable_steady_tick(Duration::from_millis(100));
-        Ok(Self { source, target, has_deadlines, bar, written: 0, gone: 0, failed: 0 })
+        servers: &'a mut ServerPair,
+        watcher: Option<&'a mut SourceWatcher>,
+        bar: &'a ProgressBar,
+    ) -> Self {
+        let ServerPair { source, target, source_deadlines, .. } = servers;
+        Self { source, target, deadlines: *source_deadlines, watcher, bar, outcomes: Vec::new() }
     }
 
-    /// Copies the source's database `from` to the target's database `to`.
-    pub(super) fn copy(&mut self, from: u32, to: u32) -> Result<(), CliError> {
-        let select = |server: &mut RespConnection, database| match server.select(database)? {
-            Reply::Error(error) => Err(server.refused(&format!("database {database}"), &error)),
-            _ => Ok(()),
-        };
-        select(&mut self.source, from)?;
-        let total = match self.source.call(&[b"DBSIZE"])? {
-            Reply::Integer(total) => format!(" of {total}"),
-            _ => String::new(),
-        };
-        let mut cursor = Bytes::from(*b"0");
-        let mut seen = 0;
-        loop {
-            self.bar.set_message(format!("database {from}: {seen}{total} keys"));
-            let page = strings(self.source.call(&[b"SCAN", &cursor, b"COUNT", b"500"])?);
-            let page = page.map_err(|error| self.source.refused("SCAN", &error))?;
-            let [next, names @ ..] = &page[..] else {
-                return Err(self.source.refused("SCAN", "no cursor"));
-            };
-            if to >= DATABASES {
-                for name in names {
-                    self.count(name, Err(format!("a region has no database {to}").into()))?;
-                }
-            } else if !names.is_empty() {
-                select(&mut self.target, to)?;
-                self.copy_page(names)?;
-            }
-            if **next == *b"0" {
-                return Ok(());
-            }
-            (cursor, seen) = (next.clone(), seen + names.len());
+    /// Gives each key in the target the value and the deadline that it has in the source now.
+    pub(super) fn copy(&mut self, pair: DatabasePair, names: &[Bytes]) -> Result<(), CliError> {
+        if names.is_empty() {
+            return Ok(());
         }
-    }
-
-    fn copy_page(&mut self, names: &[Bytes]) -> Result<(), CliError> {
+        self.source.enter(pair.from)?;
+        if pair.to < DATABASES {
+            self.target.enter(pair.to)?;
+        }
         let mut batch = Vec::new();
         let mut bytes = 0;
-        for (key, length) in self.measure(names)? {
-            if key.kind == Kind::Stream || key.kind != Kind::String && length > PIECE_ELEMENTS {
-                self.copy_large(&key)?;
-                continue;
+        for (name, measured) in names.iter().zip(measure(self.source, names)?) {
+            match measured {
+                Err(miss) => self.record(name, Err(miss))?,
+                Ok(_) if pair.to >= DATABASES => {
+                    let cause = format!("a region has no database {}", pair.to);
+                    self.record(name, Err(Miss::Refused(cause)))?;
+                }
+                Ok(it) if it.needs_pieces() => self.copy_large(&it.key)?,
+                Ok(it) => {
+                    bytes += it.estimated_bytes();
+                    batch.push(it.key);
+                }
             }
-            bytes += if key.kind == Kind::String { length } else { length * ELEMENT_BYTES };
-            batch.push(key);
             if bytes >= BATCH_BYTES {
                 self.copy_whole(&core::mem::take(&mut batch))?;
                 bytes = 0;
@@ -120,62 +77,45 @@ impl Copier {
         self.copy_whole(&batch)
     }
 
-    /// Returns the keys whose types a region has, with their lengths.
-    fn measure(&mut self, names: &[Bytes]) -> Result<Vec<(ImportedKey, usize)>, CliError> {
-        let mut keys = Vec::new();
-        for name in names {
-            self.source.queue(&[b"TYPE", name]);
+    /// Deletes keys from the target's selected database. The outcomes tell which of them are certainly gone.
+    pub(super) fn delete_all(&mut self, names: &[Bytes]) -> Result<(), CliError> {
+        if names.is_empty() {
+            return Ok(());
         }
-        for name in names {
-            let kind = match self.source.reply()? {
-                Reply::Status(kind) if kind == "none" => Err(Miss::Gone),
-                Reply::Status(kind) => (Kind::ALL.into_iter().find(|it| it.name() == kind))
-                    .ok_or_else(|| format!("the type {kind} is not supported").into()),
-                other => Err(reason(&other).into()),
-            };
-            match kind {
-                Ok(kind) => keys.push((ImportedKey { name: name.clone(), kind }, 0)),
-                Err(miss) => self.count(name, Err(miss))?,
-            }
-        }
-        for (key, _) in &keys {
-            self.source.queue(&key.length());
-        }
-        for (_, length) in &mut keys {
-            // The read reports an error.
-            if let Reply::Integer(answer) = self.source.reply()? {
-                *length = usize::try_from(answer).unwrap_or_default();
-            }
-        }
-        Ok(keys)
+        self.confirm_source()?;
+        let deletion = |name: &Bytes| (name.clone(), EncodedTransaction::single(&[b"DEL", name]));
+        self.write_all(&names.iter().map(deletion).collect::<Vec<_>>())
     }
 
     /// Copies keys that one command can read.
     fn copy_whole(&mut self, keys: &[ImportedKey]) -> Result<(), CliError> {
+        if keys.is_empty() {
+            return Ok(());
+        }
         let asked_at = SystemTime::now();
         for key in keys {
             self.source.queue(&key.read());
-            self.ask_deadline(key);
+            self.deadlines.ask(self.source, &key.name);
         }
         let mut writes = Vec::new();
         let mut bytes = 0;
         let mut large = Vec::new();
         for key in keys {
-            match (strings(self.source.reply()?), self.deadline(asked_at)) {
-                (_, Err(miss)) => self.count(&key.name, Err(miss))?,
-                (Err(error), _) => self.count(&key.name, Err(error.into()))?,
-                (Ok(all), _) if all.is_empty() => self.count(&key.name, Err(Miss::Gone))?,
+            let content = strings(self.source.reply()?);
+            let deadline = self.deadlines.read(self.source.reply()?, asked_at);
+            match (content, deadline) {
+                (_, Err(miss)) => self.record(&key.name, Err(miss))?,
+                (Err(error), _) => self.record(&key.name, Err(error.into()))?,
+                (Ok(all), _) if all.is_empty() => self.record(&key.name, Err(Miss::Gone))?,
                 (Ok(all), _)
                     if key.kind != Kind::String && Parser::bytes_of(&all) > BATCH_BYTES =>
                 {
                     large.push(key);
                 }
                 (Ok(all), Ok(deadline)) => {
-                    let write = key.write(&all);
-                    let expire = key.expire(deadline.as_deref());
-                    let write = EncodedTransaction::new(&[&[b"DEL", &key.name], &write, &expire]);
+                    let write = key.replacement(&all, deadline);
                     bytes += write.bytes.len();
-                    writes.push((key, write));
+                    writes.push((key.name.clone(), write));
                 }
             }
             if bytes >= BATCH_BYTES {
@@ -183,29 +123,20 @@ impl Copier {
                 bytes = 0;
             }
         }
+        self.confirm_source()?;
         self.write_all(&writes)?;
         large.into_iter().try_for_each(|key| self.copy_large(key))
     }
 
-    fn ask_deadline(&mut self, key: &ImportedKey) {
-        self.source.queue(&[if self.has_deadlines { b"PEXPIRETIME" } else { b"PTTL" }, &key.name]);
-    }
-
-    /// Reads the reply to [`Self::ask_deadline`].
-    fn deadline(&mut self, asked_at: SystemTime) -> Result<Option<String>, Miss> {
-        match self.source.reply()? {
-            Reply::Integer(-2) => Err(Miss::Gone),
-            Reply::Integer(-1) => Ok(None),
-            Reply::Integer(at_ms) if self.has_deadlines => Ok(Some(at_ms.to_string())),
-            Reply::Integer(left_ms) => {
-                let asked_ms = asked_at.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
-                Ok(Some(asked_ms.saturating_add_signed(left_ms.into()).to_string()))
-            }
-            other => Err(reason(&other).into()),
+    /// Fails if a followed source is no longer the same server. No reply of the source may be outstanding.
+    fn confirm_source(&mut self) -> Result<(), CliError> {
+        match &mut self.watcher {
+            Some(watcher) => watcher.confirm(self.source),
+            None => Ok(()),
         }
     }
 
-    fn write_all(&mut self, writes: &[(&ImportedKey, EncodedTransaction)]) -> Result<(), CliError> {
+    fn write_all(&mut self, writes: &[(Bytes, EncodedTransaction)]) -> Result<(), CliError> {
         let mut errors = Vec::new();
         for (_, write) in writes {
             self.target.queued.extend_from_slice(&write.bytes);
@@ -214,9 +145,9 @@ impl Copier {
             errors.push(self.first_error(write)?);
         }
         // A refused write is repeated alone, which tells a passing error from a lasting one.
-        for ((key, write), error) in writes.iter().zip(errors) {
+        for ((name, write), error) in writes.iter().zip(errors) {
             let outcome = if error.is_some() { self.write(write) } else { Ok(()) };
-            self.count(&key.name, outcome)?;
+            self.record(name, outcome)?;
         }
         Ok(())
     }
@@ -228,10 +159,10 @@ impl Copier {
             attempts += 1;
             self.target.queued.extend_from_slice(&write.bytes);
             let Some(error) = self.first_error(write)? else { return Ok(()) };
-            match error.split(' ').next() {
+            match error_kind(&error) {
                 // Nothing unparks this thread, and an early retry would do no harm.
-                Some("TRYAGAIN") if attempts < ATTEMPTS => thread::park_timeout(PAUSE),
-                Some("ERR" | "NOPERM" | "EXECABORT") => return Err(error.into()),
+                "TRYAGAIN" if attempts < ATTEMPTS => thread::park_timeout(PAUSE),
+                "ERR" | "NOPERM" | "EXECABORT" => return Err(Miss::Refused(error)),
                 _ => return Err(self.target.refused("a write", &error).into()),
             }
         }
@@ -239,36 +170,23 @@ impl Copier {
 
     /// Reads all replies to a transaction.
     fn first_error(&mut self, write: &EncodedTransaction) -> Result<Option<String>, CliError> {
-        let mut replies = Vec::new();
+        let is_error = |it: &&Reply| matches!(it, Reply::Error(_) | Reply::Null | Reply::NullArray);
+        let mut first = None;
         for _ in 0..write.replies {
-            match self.target.reply()? {
-                Reply::Array(results) => replies.extend(results),
-                reply => replies.push(reply),
-            }
+            let error = match &self.target.reply()? {
+                Reply::Array(results) => results.iter().find(is_error).map(reason),
+                reply => is_error(&reply).then(|| reason(reply)),
+            };
+            first = first.or(error);
         }
-        Ok(replies
-            .iter()
-            .find(|it| matches!(it, Reply::Error(_) | Reply::Null | Reply::NullArray))
-            .map(reason))
+        Ok(first)
     }
 
-    fn note(&self, name: &[u8], text: &str) {
-        let database = self.source.database;
-        let name = name.escape_ascii();
-        let note = format!("database {database}, key \"{name}\": {}", plain(text));
-        self.bar.suspend(|| print_note(&note));
-    }
-
-    fn count(&mut self, name: &[u8], outcome: Result<(), Miss>) -> Result<(), CliError> {
-        match outcome {
-            Ok(()) => self.written += 1,
-            Err(Miss::Gone) => self.gone += 1,
-            Err(Miss::Refused(error)) => {
-                self.failed += 1;
-                self.note(name, &error);
-            }
-            Err(Miss::Stopped(failure)) => return Err(failure),
+    fn record(&mut self, name: &Bytes, outcome: Result<(), Miss>) -> Result<(), CliError> {
+        if let Err(Miss::Stopped(failure)) = outcome {
+            return Err(failure);
         }
+        self.outcomes.push((name.clone(), outcome));
         Ok(())
     }
 }

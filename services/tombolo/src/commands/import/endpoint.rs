@@ -1,28 +1,32 @@
 //! Parses the URL of a Redis server. No error repeats it, because it may hold a password.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use percent_encoding::percent_decode_str;
 use url::Url;
 
+use crate::client::ANSWER_TIMEOUT;
 use crate::failure::CliError;
 
 const PORT_DEFAULT: u16 = 6379;
 
-pub(super) struct RedisEndpoint<'a> {
+pub(super) struct RedisEndpoint {
     /// The scheme, the host and the port.
     pub(super) url: String,
     pub(super) host: String,
     pub(super) port: u16,
     pub(super) has_tls: bool,
-    pub(super) ca: Option<&'a Path>,
+    pub(super) ca: Option<PathBuf>,
     pub(super) user: Vec<u8>,
     pub(super) password: Vec<u8>,
     pub(super) database: Option<u32>,
+    /// The longest wait for a read or a write.
+    pub(super) timeout: Duration,
 }
 
-impl<'a> RedisEndpoint<'a> {
-    pub(super) fn parse(what: &str, text: &str, ca: Option<&'a Path>) -> Result<Self, CliError> {
+impl RedisEndpoint {
+    pub(super) fn parse(what: &str, text: &str, ca: Option<&Path>) -> Result<Self, CliError> {
         Self::read(text, ca).ok_or_else(|| CliError::Usage {
             detail: format!(
                 "{what} must look like redis://[USER:PASSWORD@]HOST[:PORT][/DB], with a \
@@ -31,7 +35,7 @@ impl<'a> RedisEndpoint<'a> {
         })
     }
 
-    fn read(text: &str, ca: Option<&'a Path>) -> Option<Self> {
+    fn read(text: &str, ca: Option<&Path>) -> Option<Self> {
         let implied = if ca.is_some() { "rediss" } else { "redis" };
         let (scheme, rest) = text.split_once("://").unwrap_or((implied, text));
         if !matches!(scheme, "redis" | "rediss") || rest.contains(['?', '#']) {
@@ -49,10 +53,11 @@ impl<'a> RedisEndpoint<'a> {
             host: host.trim_matches(['[', ']']).to_owned(),
             port,
             has_tls: scheme == "rediss",
-            ca,
+            ca: ca.map(Path::to_owned),
             user: percent_decode_str(user).collect(),
             password: percent_decode_str(password).collect(),
             database: database.map(str::parse).transpose().ok()?,
+            timeout: ANSWER_TIMEOUT,
         })
     }
 }

@@ -1,5 +1,13 @@
 //! `tombolo import` copies the keys of a real Redis, and those of a region.
 
+mod compare;
+mod follow;
+mod load;
+mod pair;
+mod relay;
+mod safety;
+mod way_back;
+
 use serde_json::json;
 use tombolo_resp::Reply;
 

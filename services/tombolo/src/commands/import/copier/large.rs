@@ -8,36 +8,48 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use tombolo_datatypes::redis::Kind;
 use tombolo_resp::{Bytes, Parser, Reply};
 
-use super::{BATCH_BYTES, Copier, Miss};
-use crate::commands::import::connection::{reason, strings};
-use crate::commands::import::key::{EncodedTransaction, ImportedKey, PIECE_ELEMENTS};
+use super::Copier;
+use crate::commands::import::connection::reason;
+use crate::commands::import::key::{BATCH_BYTES, EncodedTransaction, ImportedKey, KeyPieces};
+use crate::commands::import::miss::{Miss, about_key};
 use crate::failure::CliError;
+use crate::output::print_note;
 
 /// A temporary name begins with this much of the key, so that a token's key prefix covers it.
 const PREFIX_BYTES: usize = 256;
 /// The life of a temporary key after its latest piece.
 const TEMPORARY_S: &[u8] = b"600";
 
-impl Copier {
+/// In a temporary name, it stands between the key and a time.
+const TEMPORARY_MARK: &str = ":tombolo-import:";
+
+pub(in crate::commands::import) fn is_temporary(name: &[u8]) -> bool {
+    let digits = name.iter().rev().take_while(|byte| byte.is_ascii_digit()).count();
+    digits > 0 && name[..name.len() - digits].ends_with(TEMPORARY_MARK.as_bytes())
+}
+
+impl Copier<'_> {
     pub(super) fn copy_large(&mut self, key: &ImportedKey) -> Result<(), CliError> {
         let now_ns = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
         let prefix = key.name.get(..PREFIX_BYTES).unwrap_or(&key.name);
-        let name = [prefix, format!(":tombolo-import:{now_ns}").as_bytes()].concat().into();
+        let name = [prefix, format!("{TEMPORARY_MARK}{now_ns}").as_bytes()].concat().into();
         let temporary = ImportedKey { name, kind: key.kind };
         let outcome = self.copy_through(key, &temporary);
-        self.count(&key.name, outcome)
+        self.record(&key.name, outcome)
     }
 
     fn copy_through(&mut self, key: &ImportedKey, temporary: &ImportedKey) -> Result<(), Miss> {
         let deadline = self.build(key, temporary, &[b"EXPIRE", &temporary.name, TEMPORARY_S])?;
         let expire = key.expire(deadline.as_deref());
-        match self
-            .write(&EncodedTransaction::new(&[&[b"RENAME", &temporary.name, &key.name], &expire]))
-        {
+        match self.write_step(&EncodedTransaction::new(&[
+            &[b"RENAME", &temporary.name, &key.name],
+            &expire,
+        ])) {
             Err(Miss::Refused(_)) => self.delete(temporary)?,
             outcome => return outcome,
         }
-        self.note(&key.name, "copying it in place; an interruption would leave it incomplete");
+        let warning = "copying it in place; an interruption would leave it incomplete";
+        self.bar.suspend(|| print_note(&about_key(self.source.database, &key.name, warning)));
         self.delete(key)?;
         self.build(key, key, &expire).map(drop)
     }
@@ -50,14 +62,19 @@ impl Copier {
         expire: &[&[u8]],
     ) -> Result<Option<String>, Miss> {
         let outcome = self.fill(key, copy, expire).and_then(|()| self.compare(key, copy));
-        if matches!(outcome, Err(Miss::Gone | Miss::Refused(_))) {
+        if matches!(outcome, Err(Miss::Gone | Miss::Unreadable(_) | Miss::Refused(_))) {
             self.delete(copy)?;
         }
         outcome
     }
 
     fn delete(&mut self, key: &ImportedKey) -> Result<(), Miss> {
-        self.write(&EncodedTransaction::new(&[&[b"DEL", &key.name]]))
+        self.write_step(&EncodedTransaction::new(&[&[b"DEL", &key.name]]))
+    }
+
+    pub(super) fn write_step(&mut self, write: &EncodedTransaction) -> Result<(), Miss> {
+        self.confirm_source()?;
+        self.write(write)
     }
 
     fn fill(
@@ -69,47 +86,11 @@ impl Copier {
         if key.kind == Kind::Stream {
             return self.fill_stream(key, copy, expire);
         }
-        let Some(scan) = key.scan() else { return self.fill_list(key, copy, expire) };
-        let mut cursor = Bytes::from(*b"0");
-        let count = PIECE_ELEMENTS.to_string();
-        loop {
-            let page = strings(self.source.call(&[
-                scan,
-                &key.name,
-                &cursor,
-                b"COUNT",
-                count.as_bytes(),
-            ])?)?;
-            let [next, elements @ ..] = &page[..] else { return Ok(()) };
-            self.append(copy, expire, elements)?;
-            if **next == *b"0" {
-                return Ok(());
-            }
-            cursor = next.clone();
+        let mut pieces = KeyPieces::new(key);
+        while let Some(piece) = pieces.next_piece(self.source)? {
+            self.append(copy, expire, &piece)?;
         }
-    }
-
-    fn fill_list(
-        &mut self,
-        key: &ImportedKey,
-        copy: &ImportedKey,
-        expire: &[&[u8]],
-    ) -> Result<(), Miss> {
-        let mut start = 0;
-        loop {
-            let [first, last] = [start, start + PIECE_ELEMENTS - 1].map(|it| it.to_string());
-            let page = strings(self.source.call(&[
-                b"LRANGE",
-                &key.name,
-                first.as_bytes(),
-                last.as_bytes(),
-            ])?)?;
-            self.append(copy, expire, &page)?;
-            if page.len() < PIECE_ELEMENTS {
-                return Ok(());
-            }
-            start += PIECE_ELEMENTS;
-        }
+        Ok(())
     }
 
     /// Halves `strings` until they fit a command. It keeps pairs together.
@@ -128,18 +109,31 @@ impl Copier {
                 .append(copy, expire, first)
                 .and_then(|()| self.append(copy, expire, second));
         }
-        self.write(&EncodedTransaction::new(&[&copy.write(strings), expire]))
+        self.write_step(&EncodedTransaction::new(&[&copy.write(strings), expire]))
     }
 
     fn compare(&mut self, key: &ImportedKey, copy: &ImportedKey) -> Result<Option<String>, Miss> {
-        let lengths = (self.source.call(&key.length())?, self.target.call(&copy.length())?);
-        self.ask_deadline(key);
-        let deadline = self.deadline(SystemTime::now())?;
-        if let (error @ Reply::Error(_), _) | (_, error @ Reply::Error(_)) = &lengths {
+        let length = self.source.call(&key.length())?;
+        let copied = self.target.call(&copy.length())?;
+        self.deadlines.ask(self.source, &key.name);
+        let deadline = self.deadlines.read(self.source.reply()?, SystemTime::now())?;
+        if let (error @ Reply::Error(_), _) | (_, error @ Reply::Error(_)) = (&length, &copied) {
             return Err(reason(error).into());
-        } else if lengths.0 != lengths.1 {
-            return Err("it changed while it was copied".to_owned().into());
         }
-        Ok(deadline)
+        if length != copied && !self.will_copy_again(key)? {
+            return Err(Miss::Refused("it changed while it was copied".to_owned()));
+        }
+        // Nothing can be renamed if all pieces were read while the key was missing.
+        if key.kind != Kind::Stream && copied == Reply::Integer(0) {
+            return Err(Miss::Gone);
+        }
+        Ok(deadline.map(|at_ms| at_ms.to_string()))
+    }
+
+    /// True if a followed key has changed again. A key that never rests would otherwise never arrive.
+    fn will_copy_again(&mut self, key: &ImportedKey) -> Result<bool, CliError> {
+        self.confirm_source()?;
+        let key = (self.source.database, key.name.clone());
+        Ok(self.watcher.as_ref().is_some_and(|watcher| watcher.will_copy_again(&key)))
     }
 }

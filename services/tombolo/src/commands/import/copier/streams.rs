@@ -1,27 +1,31 @@
 //! No command writes a whole stream. So the copier adds each entry under its id, sets the totals, creates each group,
-//! and claims each pending entry for its consumer. It reads only what Redis 5 can answer.
+//! and claims each pending entry for its consumer.
 
-use tombolo_datatypes::redis::stream::StreamId;
 use tombolo_resp::{Bytes, Parser, Reply};
 
-use super::{BATCH_BYTES, Copier, Miss};
+use super::Copier;
 use crate::commands::import::connection::{reason, strings};
-use crate::commands::import::key::{EncodedTransaction, ImportedKey, PIECE_ELEMENTS};
+use crate::commands::import::key::{BATCH_BYTES, EncodedTransaction, ImportedKey};
+use crate::commands::import::miss::Miss;
+use crate::commands::import::stream_reads::{StreamRows, array, field, text};
 
 type CommandWords = Vec<Bytes>;
 
-impl Copier {
+impl Copier<'_> {
     pub(super) fn fill_stream(
         &mut self,
         key: &ImportedKey,
         copy: &ImportedKey,
         expire: &[&[u8]],
     ) -> Result<(), Miss> {
+        if let Some(watcher) = &mut self.watcher {
+            watcher.watch_groups(self.source, &key.name)?;
+        }
         // Only a group can create a stream that has never had an entry.
         let create = words(&[b"XGROUP", b"CREATE", &copy.name, b"import", b"0", b"MKSTREAM"]);
         let destroy = words(&[b"XGROUP", b"DESTROY", &copy.name, b"import"]);
         self.write_commands(&[create, destroy], expire)?;
-        self.copy_rows(&[b"XRANGE", &key.name], &[b"+", b"COUNT"], expire, &|entry| {
+        self.copy_rows(StreamRows::entries(&key.name), expire, &|entry| {
             Ok(words(&copy.write(&strings(Reply::Array(entry))?)))
         })?;
 
@@ -56,7 +60,7 @@ impl Copier {
             commands.push(words(&[b"XGROUP", b"CREATECONSUMER", copy, &group, &name]));
         }
         self.write_commands(&commands, expire)?;
-        self.copy_rows(&[b"XPENDING", key, &group], &[b"+"], expire, &|pending| {
+        self.copy_rows(StreamRows::pending(key, &group), expire, &|pending| {
             let parts: Vec<_> = pending.iter().filter_map(text).collect();
             let [id, consumer, idle, deliveries] = &parts[..] else {
                 return Err(reason(&Reply::Array(pending)));
@@ -67,29 +71,21 @@ impl Copier {
         })
     }
 
-    /// Reads pages of rows that begin with ids, and writes a command for each row. The read has the words `before`,
-    /// the first id, the words `after` and the count.
+    /// Writes a command for each row.
     fn copy_rows(
         &mut self,
-        before: &[&[u8]],
-        after: &[&[u8]],
+        mut rows: StreamRows<'_>,
         expire: &[&[u8]],
         to_command: &dyn Fn(Vec<Reply>) -> Result<CommandWords, String>,
     ) -> Result<(), Miss> {
-        let count = PIECE_ELEMENTS.to_string();
-        let mut next = Some(StreamId::MIN);
-        while let Some(first) = next.take() {
-            let first = first.to_string();
-            let read = [before, &[first.as_bytes()], after, &[count.as_bytes()]].concat();
-            let mut commands = Vec::new();
-            for row in array(self.source.call(&read)?)? {
-                let row = array(row)?;
-                next = row.first().and_then(|id| StreamId::parse(&text(id)?)?.next());
-                commands.push(to_command(row)?);
+        loop {
+            let page = rows.next_page(self.source)?;
+            if page.is_empty() {
+                return Ok(());
             }
+            let commands = page.into_iter().map(to_command).collect::<Result<Vec<_>, _>>()?;
             self.write_commands(&commands, expire)?;
         }
-        Ok(())
     }
 
     /// Halves `commands` until they fit a transaction.
@@ -106,32 +102,12 @@ impl Copier {
         let borrowed: Vec<Vec<&[u8]>> =
             commands.iter().map(|command| command.iter().map(|word| &**word).collect()).collect();
         let all: Vec<_> = borrowed.iter().map(Vec::as_slice).chain([expire]).collect();
-        self.write(&EncodedTransaction::new(&all))
+        self.write_step(&EncodedTransaction::new(&all))
     }
 }
 
 fn words(words: &[&[u8]]) -> CommandWords {
     words.iter().copied().map(Bytes::from).collect()
-}
-
-fn array(reply: Reply) -> Result<Vec<Reply>, String> {
-    if let Reply::Array(parts) = reply { Ok(parts) } else { Err(reason(&reply)) }
-}
-
-fn text(reply: &Reply) -> Option<Bytes> {
-    match reply {
-        Reply::Bulk(text) => Some(text.clone()),
-        Reply::Integer(number) => Some(number.to_string().as_bytes().into()),
-        _ => None,
-    }
-}
-
-/// Returns a field of a reply to `XINFO`.
-fn field(info: &Reply, name: &str) -> Result<Bytes, String> {
-    let Reply::Array(parts) = info else { return Err(reason(info)) };
-    let (pairs, _) = parts.as_chunks();
-    let found = pairs.iter().find(|[known, _]| *known == Reply::bulk(name));
-    found.and_then(|[_, value]| text(value)).ok_or_else(|| format!("XINFO lacks {name}"))
 }
 
 /// Returns an option with the value of a field, or nothing. Only Redis 7 has these fields.

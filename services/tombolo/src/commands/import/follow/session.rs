@@ -1,0 +1,189 @@
+//! A session follows the source in rounds, for as long as its connections last.
+//!
+//! A round learns of all changes before its start, and copies their keys. So at its end the target is current as of
+//! that start, unless a pass is under way. The lag is the age of the latest such start.
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use indicatif::ProgressBar;
+use tombolo_resp::{Bytes, Reply};
+
+use super::pass::KeyPass;
+use super::refusals::RefusedKeys;
+use super::status::{FollowPhase, SharedStatus};
+use crate::commands::import::DATABASES;
+use crate::commands::import::connection::{TOO_LARGE, error_kind};
+use crate::commands::import::copier::Copier;
+use crate::commands::import::miss::{Miss, about_key};
+use crate::commands::import::route::{DatabasePair, Route, ServerPair};
+use crate::commands::import::scan::PAGE_KEYS;
+use crate::commands::import::watcher::SourceWatcher;
+use crate::failure::CliError;
+use crate::output::print_note;
+
+/// The shortest round. The writes to one key within it cost one copy.
+const ROUND: Duration = Duration::from_millis(100);
+
+pub(super) struct FollowSession<'a> {
+    pub(super) route: &'a Route,
+    pub(super) servers: ServerPair,
+    pub(super) watcher: SourceWatcher,
+    pub(super) refused: &'a mut RefusedKeys,
+    pub(super) status: &'a SharedStatus,
+}
+
+impl FollowSession<'_> {
+    pub(super) fn run(mut self, first: KeyPass) -> Result<(), CliError> {
+        let mut pass = Some(self.begin(first));
+        loop {
+            let began = Instant::now();
+            self.watcher.poll(&mut self.servers.source)?;
+            self.note_expiring_fields();
+            // A pass that began anew at each flush might never end. So a repair waits for its end.
+            if pass.is_none()
+                && let Some(repair) = self.watcher.take_repair()
+            {
+                let pairs = self.route.used_pairs(&mut self.servers)?;
+                pass = Some(self.begin(KeyPass::repairing(&pairs, repair)));
+            }
+            self.copy_dirty_keys()?;
+            let rest = if let Some(running) = pass {
+                pass = self.advance(running, began.elapsed().max(ROUND))?;
+                Duration::ZERO
+            } else {
+                self.status.update(|it| {
+                    it.phase = FollowPhase::Following;
+                    it.current_at = Some(began);
+                });
+                ROUND.saturating_sub(began.elapsed())
+            };
+            if self.status.get().must_stop() {
+                return Ok(());
+            }
+            // Nothing unparks this thread, and an early round would do no harm.
+            thread::park_timeout(rest);
+        }
+    }
+
+    fn begin(&mut self, pass: KeyPass) -> KeyPass {
+        self.status.update(|it| it.phase = FollowPhase::Copying);
+        // No scan finds a refused key that the source has deleted.
+        for key in self.refused.keys() {
+            self.watcher.mark(key.clone());
+        }
+        if pass.copies_all {
+            self.refused.forget_unnamed();
+        }
+        pass
+    }
+
+    /// Works on a pass for the time `turn`. Returns it unless it has ended.
+    fn advance(&mut self, mut pass: KeyPass, turn: Duration) -> Result<Option<KeyPass>, CliError> {
+        let began = Instant::now();
+        while let Some((pair, names)) = pass.next_page(&mut self.servers)? {
+            self.update(pair, &names)?;
+            if began.elapsed() >= turn {
+                return Ok(Some(pass));
+            }
+        }
+        Ok(None)
+    }
+
+    fn copy_dirty_keys(&mut self) -> Result<(), CliError> {
+        let dirty = self.watcher.take_dirty();
+        for page in dirty.chunk_by(|a, b| a.0 == b.0).flat_map(|keys| keys.chunks(PAGE_KEYS)) {
+            let names: Vec<_> = page.iter().map(|(_, name)| name.clone()).collect();
+            self.update(self.route.pair(page[0].0), &names)?;
+        }
+        Ok(())
+    }
+
+    /// Copies the keys. It deletes those that are gone or refused, because their old values would look current.
+    fn update(&mut self, pair: DatabasePair, names: &[Bytes]) -> Result<(), CliError> {
+        let bar = ProgressBar::hidden();
+        let mut copier = Copier::new(&mut self.servers, Some(&mut self.watcher), &bar);
+        copier.copy(pair, names)?;
+        let mut written = 0;
+        let mut outdated = Vec::new();
+        for (name, outcome) in copier.outcomes {
+            let key = (pair.from, name);
+            let error = match outcome {
+                Ok(()) => {
+                    written += 1;
+                    self.refused.remove(&key);
+                    continue;
+                }
+                Err(Miss::Gone) => {
+                    self.refused.remove(&key);
+                    outdated.push(key.1);
+                    continue;
+                }
+                Err(Miss::Unreadable(error)) if has_changed_meanwhile(&error) => {
+                    self.watcher.mark(key);
+                    continue;
+                }
+                // Such an error says nothing about the key, so it must not cause a deletion.
+                Err(Miss::Unreadable(error))
+                    if error != TOO_LARGE && error_kind(&error) != "ERR" =>
+                {
+                    return Err(self.servers.source.refused("a read", &error));
+                }
+                Err(Miss::Unreadable(error) | Miss::Refused(error)) => error,
+                Err(Miss::Stopped(failure)) => return Err(failure),
+            };
+            if self.refused.insert(key.clone()) {
+                print_note(&about_key(pair.from, &key.1, &format!("{error}; it is left out")));
+            }
+            outdated.push(key.1);
+        }
+        let deleted = if pair.to < DATABASES { self.delete(pair, &outdated)? } else { 0 };
+        self.status.update(|it| {
+            it.written += written;
+            it.deleted += deleted;
+            it.not_written = self.refused.count();
+        });
+        Ok(())
+    }
+
+    /// Returns the number of keys that the target had. It fails if the target keeps one.
+    fn delete(&mut self, pair: DatabasePair, names: &[Bytes]) -> Result<u64, CliError> {
+        let target = &mut self.servers.target;
+        for name in names {
+            target.queue(&[b"EXISTS", name]);
+        }
+        let mut present = Vec::new();
+        for name in names {
+            match target.reply()? {
+                Reply::Integer(0) => {}
+                // The target cannot hold a key of this name, or the token does not cover it.
+                Reply::Error(error) if matches!(error_kind(&error), "ERR" | "NOPERM") => {}
+                _ => present.push(name.clone()),
+            }
+        }
+        let bar = ProgressBar::hidden();
+        let mut copier = Copier::new(&mut self.servers, Some(&mut self.watcher), &bar);
+        copier.delete_all(&present)?;
+        for (name, outcome) in copier.outcomes {
+            if let Err(Miss::Refused(error)) = outcome {
+                let name = name.escape_ascii();
+                let what = format!("to delete the outdated key \"{name}\" of database {}", pair.to);
+                return Err(self.servers.target.refused(&what, &error));
+            }
+        }
+        Ok(present.len() as u64)
+    }
+
+    fn note_expiring_fields(&self) {
+        if !self.status.get().has_expiring_fields
+            && self.route.note_expiring_fields(self.watcher.sample())
+        {
+            self.status.update(|it| it.has_expiring_fields = true);
+        }
+    }
+}
+
+/// True for the errors of a key that was replaced or deleted between two reads.
+fn has_changed_meanwhile(error: &str) -> bool {
+    matches!(error_kind(error), "WRONGTYPE" | "NOGROUP") || error == "ERR no such key"
+}

@@ -1,0 +1,96 @@
+//! A plain import copies each key once, and deletes nothing.
+
+use std::time::Duration;
+
+use indicatif::ProgressBar;
+use serde_json::json;
+use tombolo_resp::Reply;
+
+use super::copier::Copier;
+use super::info::selectable_databases;
+use super::miss::{Miss, about_key};
+use super::route::{DatabasePair, Route, ServerPair};
+use super::scan::KeyScan;
+use crate::cli::OutputFormat;
+use crate::failure::CliError;
+use crate::output::{Printer, print_note, progress};
+
+#[derive(Default)]
+struct CopyCounts {
+    written: u64,
+    gone: u64,
+    failed: u64,
+}
+
+pub(super) fn run(route: &Route, printer: &mut Printer) -> Result<(), CliError> {
+    let mut servers = route.open()?;
+    if servers.source_info.field("cluster_enabled") == Some("1") {
+        print_note("the source is one node of a Redis Cluster; import each of its masters");
+    }
+    let mut databases = match route.from.database {
+        Some(database) => vec![database],
+        None => servers.source_info.listed_databases(),
+    };
+    if databases.is_empty() {
+        databases = selectable_databases(&mut servers.source)?;
+    }
+    let bar = progress(None);
+    bar.enable_steady_tick(Duration::from_millis(100));
+    let mut counts = CopyCounts::default();
+    let copy = |database| copy_database(&mut servers, route.pair(database), &bar, &mut counts);
+    let ended = databases.into_iter().try_for_each(copy);
+    bar.finish_and_clear();
+    let CopyCounts { written, gone, failed } = counts;
+    printer.line(&match printer.format {
+        OutputFormat::Json => {
+            json!({"written": written, "not_written": failed, "gone": gone}).to_string()
+        }
+        OutputFormat::Table if gone == 0 => format!("{written} written, {failed} not written"),
+        OutputFormat::Table => format!(
+            "{written} written, {failed} not written; {gone} expired or were deleted meanwhile"
+        ),
+    })?;
+    ended.map_err(|failure| CliError::Advised {
+        failure: Box::new(failure),
+        advice: "The import is incomplete. Run the command again.".to_owned(),
+    })?;
+    let has_expiring_fields = route.note_expiring_fields(&servers.source_info);
+    if failed > 0 {
+        return Err(CliError::PartialLoad { failed, seen: written + gone + failed, code: 4 });
+    }
+    if has_expiring_fields { Err(CliError::LeftOut) } else { Ok(()) }
+}
+
+fn copy_database(
+    servers: &mut ServerPair,
+    pair: DatabasePair,
+    bar: &ProgressBar,
+    counts: &mut CopyCounts,
+) -> Result<(), CliError> {
+    servers.source.enter(pair.from)?;
+    let total = match servers.source.call(&[b"DBSIZE"])? {
+        Reply::Integer(total) => format!(" of {total}"),
+        _ => String::new(),
+    };
+    let mut scan = KeyScan::new(pair.from);
+    let mut seen = 0;
+    while let Some(names) = scan.next_page(&mut servers.source)? {
+        bar.set_message(format!("database {}: {seen}{total} keys", pair.from));
+        seen += names.len();
+        let mut copier = Copier::new(servers, None, bar);
+        let ended = copier.copy(pair, &names);
+        for (name, outcome) in copier.outcomes {
+            match outcome {
+                Ok(()) => counts.written += 1,
+                Err(Miss::Gone) => counts.gone += 1,
+                Err(Miss::Unreadable(error) | Miss::Refused(error)) => {
+                    counts.failed += 1;
+                    bar.suspend(|| print_note(&about_key(pair.from, &name, &error)));
+                }
+                Err(Miss::Stopped(failure)) => return Err(failure),
+            }
+        }
+        ended?;
+    }
+    Ok(())
+}
