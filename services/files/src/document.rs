@@ -15,6 +15,7 @@ use crate::json_reader::{JsonReader, LocatedJson, VALUE_BYTES_MAX};
 use crate::members::{JsonMembers, other_response};
 use crate::position::TextPosition;
 use crate::seen_keys::SeenKeys;
+use crate::unknown_members::UnknownMembers;
 
 /// No item or answer of a region has more members, so a longer object holds keys and values.
 const ITEM_MEMBERS_MAX: usize = 16;
@@ -31,6 +32,7 @@ pub(crate) struct JsonItems<R> {
     top_level_form: Option<JsonLayout>,
     /// True if the last page has a cursor to a next one.
     is_truncated: bool,
+    unknown: UnknownMembers,
 }
 
 /// An open array or object, with its start position and whether its first entry comes next.
@@ -56,6 +58,7 @@ impl<R: Read> JsonItems<R> {
             keys: SeenKeys::default(),
             top_level_form: None,
             is_truncated: false,
+            unknown: UnknownMembers::default(),
         }
     }
 
@@ -74,7 +77,8 @@ impl<R: Read> JsonItems<R> {
     /// Notes for the user about the items read so far.
     pub(crate) fn notes(&self) -> Vec<String> {
         let cut = "the file holds only part of a scan; use `tombolo export` to get the whole table";
-        self.is_truncated.then(|| cut.to_owned()).into_iter().chain(self.keys.note()).collect()
+        let cut = self.is_truncated.then(|| cut.to_owned());
+        [cut, self.unknown.note(), self.keys.note()].into_iter().flatten().collect()
     }
 
     pub(crate) fn next_item(&mut self) -> Result<Option<FileItem>, LocatedFault> {
@@ -155,8 +159,7 @@ impl<R: Read> JsonItems<R> {
         let has = |like: &str| read.iter().any(|(name, _)| name.eq_ignore_ascii_case(like));
         if read.iter().any(|(name, _)| name == "key") || has("key") && has("value") {
             self.begin(JsonLayout::Items, opened)?;
-            self.ready.push_back(FileItem::from_members(opened, without_positions(read))?);
-            return Ok(());
+            return self.item(opened, without_positions(read));
         }
         match other_response(&without_positions(read.clone())) {
             Some(what) => Err(FileFault::OtherAnswer { what }.at(opened)),
@@ -193,7 +196,12 @@ impl<R: Read> JsonItems<R> {
             return Err(FileFault::NoItem.at(at));
         }
         let Some(read) = self.members(usize::MAX)? else { return Ok(()) };
-        self.ready.push_back(FileItem::from_members(at, without_positions(read))?);
+        self.item(at, without_positions(read))
+    }
+
+    fn item(&mut self, at: TextPosition, members: JsonMembers) -> Result<(), LocatedFault> {
+        self.unknown.count_in_siblings(&members);
+        self.ready.push_back(FileItem::from_members(at, members)?);
         Ok(())
     }
 

@@ -7,6 +7,7 @@ use tombolo_replication::KeyError;
 
 use crate::TextPosition;
 use crate::members::excerpt;
+use crate::unsupported::UnsupportedFormat;
 
 /// The failure of a file, with its name. The name may be "standard input".
 #[derive(Debug, thiserror::Error)]
@@ -50,6 +51,8 @@ pub enum FileFault {
     /// An archive or a compressed file.
     #[error("the file is {what}")]
     Packed { what: &'static str },
+    #[error("{0}")]
+    Unsupported(UnsupportedFormat),
     #[error("unexpected NUL character; the file is binary or has another encoding")]
     Nul,
 
@@ -176,7 +179,9 @@ pub enum FileFault {
     NoDocumentId,
     #[error("CouchDB's row has no document; fetch the rows with include_docs=true")]
     RowWithoutDocument,
-    #[error("the attachment {name:?} has no data; make the dump with attachments=true")]
+    #[error(
+        "the attachment {name:?} has no data; make the dump with attachments=true, or with `couchbackup --attachments`"
+    )]
     AttachmentStub { name: String },
     #[error("a `revisions` table keeps a CouchDB document under its `_id`; leave --key out")]
     RevisionKey,

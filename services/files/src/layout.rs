@@ -112,6 +112,9 @@ impl RecordLayout {
             // A row that has a `value` is in this store's own form.
             None if is_keyed && find(first, "value").is_some() => bare(None),
             None if is_keyed => bare(store_by_values(first)),
+            None if dynamodb::holds_item(first) && find(first, "key").is_none() => {
+                bare(Some(ForeignStore::DynamoDb))
+            }
             None => Self::of_known_wrapper(first)
                 .or_else(|| Self::of_any_wrapper(first).filter(may_wrap))
                 .unwrap_or_default(),
@@ -198,6 +201,13 @@ fn check_items(first: &JsonMembers) -> Result<(), FileFault> {
     }
     if names.contains(&"Count") && names.contains(&"ScannedCount") && !names.contains(&"Items") {
         return Err(FileFault::OtherAnswer { what: "a count of DynamoDB, without its items" });
+    }
+    if ["indexes", "uuid"].iter().all(|name| names.contains(name))
+        && (names.contains(&"collectionName") || names.contains(&"options"))
+    {
+        return Err(FileFault::OtherAnswer {
+            what: "the metadata of mongodump; export the collection with mongoexport",
+        });
     }
     if names == ["error", "reason"] {
         return Err(FileFault::OtherAnswer { what: "an error of CouchDB" });

@@ -30,6 +30,8 @@ mod source;
 mod stores;
 mod table;
 mod text;
+mod unknown_members;
+mod unsupported;
 pub mod whole;
 
 pub use self::columns::Columns;
@@ -45,3 +47,4 @@ pub use self::source::{FileItems, InputFormat, ItemFile, ReadOptions};
 pub use self::stores::ForeignStore;
 pub use self::table::Cells;
 pub use self::text::{DecodingReader, Detection};
+pub use self::unsupported::UnsupportedFormat;

@@ -93,7 +93,7 @@ impl<R: Read> RecordItems<R> {
         while self.ready.is_empty() {
             match self.records.next_object()? {
                 Some(FileObject::Record(at, record)) => self.add_record(at, record)?,
-                Some(FileObject::Wrapper(rest)) => self.wrapper = rest,
+                Some(FileObject::Wrapper(rest)) => self.add_wrapper(rest),
                 None => {
                     self.add_winner()?;
                     break;
@@ -101,6 +101,12 @@ impl<R: Read> RecordItems<R> {
             }
         }
         Ok(self.ready.pop_front())
+    }
+
+    fn add_wrapper(&mut self, rest: JsonMembers) {
+        let known = self.layout.store.map(ForeignStore::wrapper_names).unwrap_or_default();
+        self.remarks.unknown.count_others(&rest, known);
+        self.wrapper = rest;
     }
 
     fn add_record(&mut self, at: TextPosition, record: JsonMembers) -> Result<(), LocatedFault> {
@@ -112,7 +118,7 @@ impl<R: Read> RecordItems<R> {
                 Ok(record)
             }
             Some(ForeignStore::MongoDb) => mongodb::unwrap(record, &mut self.remarks),
-            Some(ForeignStore::DynamoDb) => dynamodb::unwrap(record),
+            Some(ForeignStore::DynamoDb) => dynamodb::unwrap(record, &mut self.remarks),
             Some(ForeignStore::GeoJson) => geojson::check(record),
             Some(ForeignStore::CouchDb) => {
                 if couchdb::is_id(&self.key, &record) {
@@ -167,6 +173,9 @@ impl<R: Read> RecordItems<R> {
             ItemContent::Value(object(&record))
         } else {
             self.form.check(&record).map_err(|fault| fault.at(at))?;
+            if record.len() == 1 {
+                self.remarks.unknown.count_in_siblings(&record);
+            }
             ItemContent::from_members(record, at)?
         };
         let item = FileItem::new(at, key, content)?;

@@ -25,6 +25,7 @@ use crate::position::TextPosition;
 use crate::stores::ForeignStore;
 use crate::table::{Cells, CsvTable};
 use crate::text::{DecodingReader, Detection};
+use crate::unsupported::UnsupportedFormat;
 
 /// The size of the read buffer. A table's header must lie in the first buffer.
 const BUFFER_BYTES: usize = 64 << 10;
@@ -74,7 +75,7 @@ type FileText<'a> = DecodingReader<Decompressed<ProgressBarIter<&'a File>>>;
 /// The items of a file, in memory one at a time.
 #[derive(Debug)]
 pub struct FileItems<'a> {
-    name: &'a str,
+    file: &'a ItemFile,
     form: ItemReader<FileText<'a>>,
 }
 
@@ -122,8 +123,8 @@ impl ItemFile {
 
     /// Reads the items from the start.
     pub fn items(&self) -> Result<FileItems<'_>, NamedFileError> {
-        let form = self.form().map_err(|error| self.error(error))?;
-        Ok(FileItems { name: &self.name, form })
+        let form = self.form().map_err(|error| self.read_error(error))?;
+        Ok(FileItems { file: self, form })
     }
 
     /// Reads the text from the start, for a format that has a reader of its own.
@@ -149,6 +150,24 @@ impl ItemFile {
     /// Adds the file's name to a fault.
     pub fn error(&self, error: LocatedFault) -> NamedFileError {
         NamedFileError::Invalid { name: self.name.clone(), error }
+    }
+
+    /// Works like [`Self::error`] for the fault that ends a pass. It names the file's format if that is the cause.
+    fn read_error(&self, error: LocatedFault) -> NamedFileError {
+        // A head that cannot be read names no format, so the first fault is reported.
+        let head = self.head().unwrap_or_default();
+        self.error(match UnsupportedFormat::behind(&error.fault, &head, &self.extension) {
+            Some(format) => FileFault::Unsupported(format).at(error.at),
+            None => error,
+        })
+    }
+
+    /// The first bytes, decompressed and not decoded.
+    fn head(&self) -> io::Result<Vec<u8>> {
+        (&self.file).rewind()?;
+        let mut head = Vec::new();
+        Decompressed::new(&self.file)?.take(BUFFER_BYTES as u64).read_to_end(&mut head)?;
+        Ok(head)
     }
 
     fn form(&self) -> Result<ItemReader<FileText<'_>>, LocatedFault> {
@@ -200,10 +219,9 @@ impl ItemFile {
 }
 
 impl FileItems<'_> {
-    /// Returns the next item, or `None` at the end.
+    /// Returns the next item, or `None` at the end. An error ends the pass.
     pub fn next_item(&mut self) -> Result<Option<FileItem>, NamedFileError> {
-        let item = self.form.next_item();
-        item.map_err(|error| NamedFileError::Invalid { name: self.name.to_owned(), error })
+        self.form.next_item().map_err(|error| self.file.read_error(error))
     }
 
     /// Notes for the user about the items read so far.

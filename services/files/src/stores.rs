@@ -3,6 +3,7 @@
 //! Each module here recognizes and unwraps the records of one. Numbers stay text throughout, so none is rounded.
 
 pub(crate) mod couchdb;
+mod date;
 pub(crate) mod dynamodb;
 pub(crate) mod geojson;
 pub(crate) mod mongodb;
@@ -16,6 +17,7 @@ use std::collections::BTreeMap;
 use crate::fault::FileFault;
 use crate::members::{JsonMembers, find};
 use crate::omissions::Omissions;
+use crate::unknown_members::UnknownMembers;
 
 /// The origin of a file's records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,6 +53,16 @@ impl ForeignStore {
             Self::DynamoDb => &["Items"],
             Self::CouchDb => &["docs", "rows", "results"],
             Self::GeoJson => &["features"],
+        }
+    }
+
+    /// Returns the other members that its programs write in a wrapper.
+    pub(crate) fn wrapper_names(self) -> &'static [&'static str] {
+        match self {
+            Self::MongoDb => &[],
+            Self::DynamoDb => &dynamodb::PAGE_MEMBERS,
+            Self::CouchDb => &couchdb::PAGE_MEMBERS,
+            Self::GeoJson => &["type", "name", "crs", "bbox"],
         }
     }
 
@@ -92,6 +104,9 @@ pub(crate) enum Remark {
     NotFinite,
     StillWrapped,
     UnreadTypes,
+    UnreadDate,
+    ShortenedDate,
+    DistantDate,
     Deleted,
     NotFound,
     Superseded,
@@ -105,6 +120,7 @@ pub(crate) enum Remark {
 pub(crate) struct Remarks {
     counts: BTreeMap<Remark, u64>,
     pub(crate) omissions: Omissions,
+    pub(crate) unknown: UnknownMembers,
 }
 
 impl Remarks {
@@ -113,7 +129,9 @@ impl Remarks {
     }
 
     pub(crate) fn notes(&self) -> impl Iterator<Item = String> {
-        self.counts.iter().map(|(remark, count)| format!("{}: {count}", remark.text()))
+        let counts =
+            self.counts.iter().map(|(remark, count)| format!("{}: {count}", remark.text()));
+        counts.chain(self.unknown.note())
     }
 }
 
@@ -123,6 +141,9 @@ impl Remark {
             Self::NotFinite => "NaN and infinities, loaded as strings",
             Self::StillWrapped => "values that stay wrapped, because JSON has no such type",
             Self::UnreadTypes => "rows with extended JSON, which --format mongodb would unwrap",
+            Self::UnreadDate => "dates that are not ISO 8601, loaded as they are",
+            Self::ShortenedDate => "dates that lose their digits below a millisecond",
+            Self::DistantDate => "dates outside the years 0 to 9999, loaded as milliseconds",
             Self::Deleted => "deleted documents, skipped",
             Self::NotFound => "documents that the old server did not find, skipped",
             Self::Superseded => "replaced or deleted revisions, skipped",

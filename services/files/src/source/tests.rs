@@ -119,6 +119,50 @@ fn gzip_that_is_cut_off_or_damaged_is_refused() {
     }
 }
 
+#[test]
+fn a_dump_that_no_load_reads_is_refused_by_its_name() {
+    let late = format!(
+        "{}{{\"_id\":2,\"n\":[NumberLong(5)]}}",
+        "{\"_id\":1}".to_owned() + &" ".repeat(BUFFER_BYTES)
+    );
+    for (text, format) in [
+        ("$ion_1_0 {Item:{id:\"a\",n:1.}}\n", UnsupportedFormat::Ion),
+        ("{ Item: { id: \"a\" } }", UnsupportedFormat::Ion),
+        ("{ \"_id\" : ObjectId(\"65a1\"), \"n\" : 1 }\n", UnsupportedFormat::MongoShell),
+        ("[{\"_id\":1,\"at\":new Date(5)}]", UnsupportedFormat::MongoShell),
+        ("[\n  { _id: 'a' }\n]", UnsupportedFormat::MongoShell),
+        ("{ n: Long('5') }", UnsupportedFormat::MongoShell),
+        (
+            "MongoDB shell version v4.4.29\n{ \"_id\" : 1, \"n\" : 2 }\n",
+            UnsupportedFormat::MongoShell,
+        ),
+        ("shop> db.a.find()\n[ { _id: ObjectId('65a1'), n: 1 } ]\n", UnsupportedFormat::MongoShell),
+        (&late, UnsupportedFormat::MongoShell),
+    ] {
+        let utf_16 = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in [text.as_bytes().to_vec(), gzip(text), utf_16] {
+            for name in ["dump", "dump.json"] {
+                let refused = read(name, &bytes, OPTIONS).1.unwrap();
+                assert!(refused.ends_with(&format.to_string()), "{text:.60}: {refused}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_file_that_only_mentions_such_a_dump_keeps_its_own_fault() {
+    for (text, fault) in [
+        (r#"{"a":"id: ObjectId(1)","b":None}"#, "is not a JSON value"),
+        ("{name:1}", "a field name needs double quotes"),
+        ("_id,n\nObjectId(65a1),1\n", "the header has no column"),
+        ("[\0\r\0\n\0x\0", "is not a JSON value"),
+    ] {
+        let refused = read("items", text.as_bytes(), OPTIONS).1.unwrap();
+        assert!(refused.contains(fault), "{refused}");
+    }
+    assert_eq!(read("items", b"key,value\na,id: ObjectId(1)\n", OPTIONS).1, None);
+}
+
 proptest! {
     /// Every file is either read to its end or refused with a position.
     #[test]

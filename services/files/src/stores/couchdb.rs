@@ -3,15 +3,15 @@
 //! A device knows a document by its revisions, so a `revisions` table gets each as a replicator would send it.
 //! Any other table gets the winner's own fields.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+mod attachments;
+
 use tombolo_datatypes::{JsonText, RevisionId};
 
 use super::{Remark, Remarks};
 use crate::fault::{FileFault, LocatedFault};
 use crate::item::{FileItem, ItemContent};
 use crate::key_fields::segments;
-use crate::members::{JsonMembers, find, find_string, member, members, object, quoted, string};
+use crate::members::{JsonMembers, find, find_string, member, members, object, string};
 use crate::position::TextPosition;
 
 pub(crate) const ID: &str = "_id";
@@ -27,8 +27,30 @@ const METADATA: [&str; 7] = [
     "_local_seq",
 ];
 
-/// CouchDB compresses text attachments. These members then describe its stored bytes, and not those in the dump.
-const STORAGE_DETAILS: [&str; 3] = ["digest", "encoding", "encoded_length"];
+/// The members beside the list of an answer or a request.
+pub(super) const PAGE_MEMBERS: [&str; 10] = [
+    "total_rows",
+    "offset",
+    "update_seq",
+    "last_seq",
+    "pending",
+    "seq",
+    "new_edits",
+    "bookmark",
+    "warning",
+    "execution_stats",
+];
+
+/// The members of a row of `_all_docs`, of a view, of `_changes` or of `_bulk_get`.
+const ROW_MEMBERS: [&str; 11] =
+    ["id", "key", "value", "doc", "seq", "changes", "deleted", "docs", "ok", "error", "reason"];
+
+/// The members of the first line of `couchbackup` and of `pouchdb-dump`, and of the mark of a resumed backup.
+const HEADER_MEMBERS: [&str; 8] =
+    ["name", "version", "mode", "attachments", "marker", "db_type", "start_time", "db_info"];
+
+/// The members of a line that only records the progress of a feed.
+const CHECKPOINT_MEMBERS: [&str; 3] = ["seq", "last_seq", "pending"];
 
 /// One revision of a document.
 #[derive(Debug)]
@@ -60,6 +82,12 @@ fn is_header(record: &JsonMembers) -> bool {
 
 pub(crate) fn is_pouchdb_header(record: &JsonMembers) -> bool {
     ["version", "start_time", "db_info"].iter().all(|name| find(record, name).is_some())
+}
+
+fn is_checkpoint(record: &JsonMembers) -> bool {
+    let has_any = |names: &[&str]| names.iter().any(|name| find(record, name).is_some());
+    has_any(&CHECKPOINT_MEMBERS)
+        && !has_any(&["id", "changes", "doc", "docs", "results", "ok", "error"])
 }
 
 fn is_document(record: &JsonMembers) -> bool {
@@ -104,6 +132,15 @@ pub(crate) fn revisions(
     if find(&record, ID).is_some() {
         return Ok(Vec::from_iter(DumpedRevision::new(at, record, remarks)?));
     }
+    if is_header(&record) && find(&record, "docs").is_none() {
+        remarks.unknown.count_others(&record, &HEADER_MEMBERS);
+        return Ok(Vec::new());
+    }
+    if is_checkpoint(&record) {
+        remarks.unknown.count_others(&record, &CHECKPOINT_MEMBERS);
+        return Ok(Vec::new());
+    }
+    remarks.unknown.count_others(&record, &ROW_MEMBERS);
     let answers = find(&record, "docs").and_then(JsonText::elements);
     if let Some(answers) = answers.or_else(|| Some(vec![find(&record, "ok")?.clone()])) {
         let mut all = Vec::new();
@@ -117,11 +154,6 @@ pub(crate) fn revisions(
             return Err(FileFault::OtherAnswer { what: "an error of CouchDB" });
         }
         remarks.count(Remark::NotFound);
-        return Ok(Vec::new());
-    }
-    let is_checkpoint =
-        record.iter().all(|(name, _)| matches!(name.as_str(), "seq" | "last_seq" | "pending"));
-    if is_checkpoint && !record.is_empty() || is_header(&record) {
         return Ok(Vec::new());
     }
     let revision = DumpedRevision::new(at, listed_document(&record)?, remarks)?;
@@ -209,7 +241,7 @@ impl DumpedRevision {
             remarks.count(Remark::DroppedRevision);
         }
         if let Some((_, all)) = self.document.iter_mut().find(|(name, _)| name == "_attachments") {
-            match with_data(all) {
+            match attachments::with_data(all) {
                 Ok(whole) => *all = whole,
                 Err(_) => remarks.count(Remark::Stub),
             }
@@ -225,7 +257,8 @@ impl DumpedRevision {
             remarks.count(Remark::NoAncestry);
         }
         if let Some((_, all)) = self.document.iter_mut().find(|(name, _)| name == "_attachments") {
-            *all = with_data(all).map_err(|fault| fault.at(self.at))?;
+            *all = attachments::with_data(all).map_err(|fault| fault.at(self.at))?;
+            attachments::count_unknown(all, &mut remarks.unknown);
         }
         FileItem::new(self.at, self.id, ItemContent::Revision(object(&self.document)))
     }
@@ -243,26 +276,4 @@ impl DumpedRevision {
         let hashes = member(find(&self.document, "_revisions")?, "ids")?.elements()?;
         RevisionId::new(generation, &string(hashes.get(usize::try_from(steps).ok()?)?)?).ok()
     }
-}
-
-/// Returns `attachments` as a region takes them. It fails if one lacks its bytes.
-fn with_data(attachments: &JsonText) -> Result<JsonText, FileFault> {
-    let Some(mut all) = members(attachments) else { return Ok(attachments.clone()) };
-    for (name, attachment) in &mut all {
-        let mut fields = members(attachment).unwrap_or_default();
-        let Some((_, data)) = fields.iter_mut().find(|(name, _)| name == "data") else {
-            return Err(FileFault::AttachmentStub { name: name.clone() });
-        };
-        if let Some(bytes) = buffer_bytes(data) {
-            *data = quoted(&STANDARD.encode(bytes));
-        }
-        fields.retain(|(name, _)| !STORAGE_DETAILS.contains(&name.as_str()));
-        *attachment = object(&fields);
-    }
-    Ok(object(&all))
-}
-
-/// PouchDB dumps an attachment as Node.js writes a buffer: `{"type":"Buffer","data":[104,105]}`.
-fn buffer_bytes(data: &JsonText) -> Option<Vec<u8>> {
-    serde_json::from_str(member(data, "data")?.as_str()).ok()
 }

@@ -4,15 +4,34 @@
 
 use tombolo_datatypes::JsonText;
 
-use super::number;
+use super::{Remarks, number};
 use crate::fault::FileFault;
 use crate::members::{JsonMembers, array, find, listed_names, members, object, string};
 
 pub(super) const TYPES: [&str; 10] = ["S", "N", "B", "BOOL", "NULL", "M", "L", "SS", "NS", "BS"];
 
-/// Returns true for a line of an export, or the answer of `get-item`.
+/// The members of a line of an export, and of the answer of `get-item`.
+const LINE_MEMBERS: [&str; 3] = ["Item", "ConsumedCapacity", "ResponseMetadata"];
+
+/// The members beside the items of a scan or a query.
+pub(super) const PAGE_MEMBERS: [&str; 6] = [
+    "Count",
+    "ScannedCount",
+    "LastEvaluatedKey",
+    "NextToken",
+    "ConsumedCapacity",
+    "ResponseMetadata",
+];
+
+/// Returns true for a line of an export, or the answer of `get-item`, that has no unknown member.
 pub(crate) fn is_export_line(record: &JsonMembers) -> bool {
-    exported_item(record).is_some()
+    record.iter().all(|(name, _)| LINE_MEMBERS.contains(&name.as_str()))
+        && exported_item(record).is_some()
+}
+
+/// Returns true if `record` has an `Item` whose members all name a type, whatever else it has.
+pub(crate) fn holds_item(record: &JsonMembers) -> bool {
+    exported_item(record).is_some_and(|item| is_item(&item))
 }
 
 /// Returns true for a line of an incremental export, which describes a change.
@@ -26,8 +45,12 @@ pub(super) fn is_item(record: &JsonMembers) -> bool {
     !record.is_empty() && record.iter().all(|(_, value)| typed(value).is_some())
 }
 
-pub(crate) fn unwrap(record: JsonMembers) -> Result<JsonMembers, FileFault> {
-    attributes(exported_item(&record).unwrap_or(record))
+pub(crate) fn unwrap(record: JsonMembers, remarks: &mut Remarks) -> Result<JsonMembers, FileFault> {
+    // A bare item may have an attribute named `Item`.
+    let is_line = record.len() == 1 || !is_item(&record);
+    let Some(item) = exported_item(&record).filter(|_| is_line) else { return attributes(record) };
+    remarks.unknown.count_others(&record, &LINE_MEMBERS);
+    attributes(item)
 }
 
 pub(super) fn default_key(item: &JsonMembers) -> Result<Vec<String>, FileFault> {
@@ -41,10 +64,6 @@ pub(super) fn default_key(item: &JsonMembers) -> Result<Vec<String>, FileFault> 
 }
 
 fn exported_item(record: &JsonMembers) -> Option<JsonMembers> {
-    let is_known = |name: &str| matches!(name, "Item" | "ConsumedCapacity" | "ResponseMetadata");
-    if !record.iter().all(|(name, _)| is_known(name)) {
-        return None;
-    }
     members(find(record, "Item")?)
         .filter(|item| item.iter().any(|(_, value)| typed(value).is_some()))
 }

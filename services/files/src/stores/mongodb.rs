@@ -5,11 +5,10 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use time::OffsetDateTime;
 use tombolo_datatypes::JsonText;
 
+use super::date::Date;
 use super::{Remark, Remarks, number};
-use crate::expiry::unix_ms;
 use crate::fault::FileFault;
 use crate::members::{JsonMembers, array, find, find_string, members, object, quoted, string};
 
@@ -32,6 +31,9 @@ pub(super) const TYPES: [&str; 17] = [
     "$maxKey",
     "$dbPointer",
 ];
+
+/// The types in which a date may hold its milliseconds.
+const DATE_NUMBERS: [&str; 3] = ["$numberLong", "$numberInt", "$numberDouble"];
 
 // The subtypes of binary data.
 const GENERIC: u8 = 0;
@@ -100,8 +102,15 @@ fn typed(fields: &JsonMembers, remarks: &mut Remarks) -> Option<Unwrapped> {
         "$numberDouble" | "$numberDecimal" => number::exact(digits(content))?,
         "$numberInt" | "$numberLong" => digits(content).parse::<i64>().ok()?.into(),
         "$undefined" => JsonText::from_checked("null"),
-        "$date" => return date(content),
-        "$binary" => return binary(&members(content)?, "base64", "subType"),
+        "$date" => date(content, remarks)?,
+        "$binary" => {
+            let parts = members(content)?;
+            let unwrapped = binary(&parts, "base64", "subType")?;
+            if matches!(unwrapped, Unwrapped::Plain(_)) {
+                remarks.unknown.count_others(&parts, &["base64", "subType"]);
+            }
+            return Some(unwrapped);
+        }
         _ => return Some(Unwrapped::Kept),
     };
     Some(Unwrapped::Plain(plain))
@@ -112,25 +121,32 @@ fn digits(content: &JsonText) -> &str {
     content.as_str().trim_matches('"')
 }
 
-fn date(content: &JsonText) -> Option<Unwrapped> {
-    let ms: i128 = if let Some(text) = string(content) {
-        // A longer text has an offset or digits below a millisecond, and keeps them.
-        match unix_ms(&text).filter(|_| text.len() <= "0000-00-00T00:00:00.000Z".len()) {
-            Some(ms) => ms.into(),
-            None => return Some(Unwrapped::Plain(content.clone())),
+fn date(content: &JsonText, remarks: &mut Remarks) -> Option<JsonText> {
+    let date = if let Some(text) = string(content) {
+        let Some(date) = Date::parse(&text) else {
+            remarks.count(Remark::UnreadDate);
+            return Some(content.clone());
+        };
+        let (_, fraction) = text.split_once(['.', ',']).unwrap_or_default();
+        if fraction.bytes().take_while(u8::is_ascii_digit).skip(3).any(|digit| digit != b'0') {
+            remarks.count(Remark::ShortenedDate);
         }
+        date
     } else {
-        let long = members(content).unwrap_or_default();
-        digits(find(&long, "$numberLong").unwrap_or(content)).parse::<i64>().ok()?.into()
+        let wrapper = members(content).unwrap_or_default();
+        remarks.unknown.count_others(&wrapper, &DATE_NUMBERS);
+        let ms = DATE_NUMBERS.iter().find_map(|name| find(&wrapper, name)).unwrap_or(content);
+        Date(whole_number(digits(ms))?)
     };
-    let time = OffsetDateTime::from_unix_timestamp_nanos(ms * 1_000_000).ok();
-    let Some(time) = time.filter(|time| (0..=9999).contains(&time.year())) else {
-        return Some(Unwrapped::Kept);
-    };
-    let (hour, minute, second, ms) = time.to_hms_milli();
-    let fraction = if ms == 0 { String::new() } else { format!(".{ms:03}") };
-    let text = format!("{}T{hour:02}:{minute:02}:{second:02}{fraction}Z", time.date());
-    Some(Unwrapped::Plain(quoted(&text)))
+    if !date.has_text() {
+        remarks.count(Remark::DistantDate);
+    }
+    Some(date.to_json())
+}
+
+/// Parses an integer, which a program may have written as a double: `1.7E12`.
+fn whole_number(text: &str) -> Option<i64> {
+    text.parse().ok().or_else(|| text.parse::<f64>().ok()?.to_string().parse().ok())
 }
 
 fn binary(fields: &JsonMembers, data_name: &str, subtype_name: &str) -> Option<Unwrapped> {

@@ -24,7 +24,10 @@ fn extended_json_is_unwrapped_where_json_has_the_value() {
         (r#"{"$numberDouble":"-Infinity"}"#, r#""-Infinity""#),
         (r#"{"$date":"2024-01-02T03:04:05.5Z"}"#, r#""2024-01-02T03:04:05.500Z""#),
         (r#"{"$date":{"$numberLong":"1704164645500"}}"#, r#""2024-01-02T03:04:05.500Z""#),
-        (r#"{"$date":-1000}"#, r#""1969-12-31T23:59:59Z""#),
+        (r#"{"$date":-1000}"#, r#""1969-12-31T23:59:59.000Z""#),
+        (r#"{"$date":{"$numberInt":"5"}}"#, r#""1970-01-01T00:00:00.005Z""#),
+        (r#"{"$date":1.7041646455E12}"#, r#""2024-01-02T03:04:05.500Z""#),
+        (r#"{"$date":"2024-01-02T04:04:05+01:00"}"#, r#""2024-01-02T03:04:05.000Z""#),
         (r#"{"$date":{"$numberLong":"253402300800000"}}"#, r#"{"$date":253402300800000}"#),
         (r#"{"$binary":"aGk=","$type":"00"}"#, r#""aGk=""#),
         (
@@ -42,6 +45,71 @@ fn extended_json_is_unwrapped_where_json_has_the_value() {
         r#"refused: the field "v" has a value that MongoDB does not write: {"$numberLong":"1.5"}"#
     );
     assert_eq!(loaded(r#"[{"_id":{"a":{"$numberInt":"1"}}}]"#), r#"{"a":1}={}"#);
+}
+
+#[test]
+fn a_date_that_changes_or_has_no_usual_form_is_counted() {
+    let dates = r#"{"_id":1,"at":[{"$date":"soon"},{"$date":"2024-01-02T03:04:05.1239Z"},
+        {"$date":"2024-01-02T03:04:05.123000Z"},{"$date":-99999999999999},{"$date":999999999999999}]}"#;
+    assert_eq!(
+        notes(dates)[1..],
+        [
+            "dates that are not ISO 8601, loaded as they are: 1",
+            "dates that lose their digits below a millisecond: 1",
+            "dates outside the years 0 to 9999, loaded as milliseconds: 2",
+        ]
+    );
+}
+
+#[test]
+fn an_unknown_member_of_every_envelope_is_counted() {
+    let options = ReadOptions { keeps_revisions: true, ..keyed(&[]) };
+    for form in [
+        r#"{"Item":{"id":{"S":"a"}}@}"#,
+        r#"{"Items":[]@,"ScannedCount":0} {"Items":[{"id":{"S":"a"}}],"Count":1}"#,
+        r#"{"_id":"a","at":{"$date":{"$numberLong":"1"@}}}"#,
+        r#"{"_id":"a","b":{"$binary":{"base64":"","subType":"00"@}}}"#,
+        r#"{"total_rows":1@,"rows":[{"id":"a","key":"a","doc":#}]}"#,
+        r#"{"total_rows":1,"rows":[{"id":"a","key":"a","doc":#@}]}"#,
+        r#"{"seq":1,"id":"a","changes":[{"rev":"1-x"}],"doc":#} {"last_seq":1@}"#,
+        r#"{"results":[{"id":"a","docs":[{"ok":#}]@}]}"#,
+        r#"{"results":[{"id":"a","docs":[{"ok":#@}]}]}"#,
+        r#"{"name":"@cloudant/couchbackup","version":"2.11.0","mode":"full"@} [#]"#,
+        r#"{"version":"1.2.6","start_time":"","db_info":{}} {"docs":[#]@} {"seq":1}"#,
+        r#"{"_id":"a","_rev":"1-x","_attachments":{"t":{"data":"","contentType":"a/b"@}}}"#,
+        r#"{"type":"FeatureCollection"@,"features":[{"type":"Feature","id":1,"geometry":null}]}"#,
+        r#"{"key":"a","siblings":[{"value":1,"written_in":"us"@},{"value":2}]}"#,
+    ] {
+        let unknown = |member: &str| {
+            let text = form.replace('#', r#"{"_id":"a","_rev":"1-x"}"#);
+            let (before, after) = text.rsplit_once('@').unwrap();
+            let (items, mut notes) =
+                read_json([before, member, after].concat().as_bytes(), &options).unwrap();
+            assert_eq!(items.len(), 1, "{form}");
+            notes.retain(|note| note.starts_with("unknown"));
+            notes
+        };
+        assert_eq!(unknown(""), [""; 0], "{form}");
+        assert_eq!(unknown(r#","owner":1"#), ["unknown members, skipped (1): owner"], "{form}");
+    }
+}
+
+#[test]
+fn a_note_counts_all_unknown_members_and_names_the_first() {
+    let line = |nth| format!(r#"{{"Item":{{"id":{{"N":"{nth}"}}}},"all":0,"m{nth}":0}}"#);
+    let lines: Vec<_> = (0..12).map(line).collect();
+    assert_eq!(
+        notes(&lines.concat())[1],
+        "unknown members, skipped (24): all, m0, m1, m2, m3, m4, m5, m6, m7, m8, …"
+    );
+}
+
+#[test]
+fn an_attribute_named_item_is_no_envelope() {
+    assert_eq!(
+        loaded(r#"[{"id":{"S":"a"},"Item":{"M":{"S":{"S":"x"}}}}]"#),
+        r#"a={"Item":{"S":"x"}}"#
+    );
 }
 
 #[test]
@@ -120,6 +188,17 @@ fn an_attachment_in_a_buffer_of_node_becomes_base64() {
     let document = r#"{"_id":"a","_rev":"1-x","_attachments":{"t":{"data":@}}}"#;
     let dump = document.replace('@', r#"{"type":"Buffer","data":[104,105]}"#);
     assert_eq!(with_revisions(&dump), format!("a={}", document.replace('@', r#""aGk=""#)));
+}
+
+#[test]
+fn an_attachment_keeps_its_type_in_both_spellings() {
+    let document = r#"{"_id":"a","_rev":"1-x","_attachments":{"t":{@:"image/png","data":"aGk="}}}"#;
+    let expected = document.replace('@', r#""content_type""#);
+    for name in [r#""content_type""#, r#""encodedLength":9,"contentType""#] {
+        let dump = document.replace('@', name);
+        assert_eq!(with_revisions(&dump), format!("a={expected}"));
+        assert_eq!(loaded(&dump), expected.replace(r#"{"_id":"a","_rev":"1-x","#, "a={"));
+    }
 }
 
 #[test]

@@ -10,8 +10,9 @@ use std::io::{self, BufRead, Read as _, Write};
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
+use crate::unknown_members::UnknownMembers;
 use crate::whole::{LineError, WHOLE_LINE_BYTES_MAX};
 
 /// The version of the format. Any new member needs a new one.
@@ -28,6 +29,8 @@ pub struct ExportHeader {
     /// The source of its custom resolver.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub function_source: Option<String>,
+    #[serde(flatten)]
+    unknown: Map<String, Value>,
 }
 
 /// The writer of a file. It keeps no output, so that its caller can use that in between.
@@ -68,7 +71,20 @@ pub enum ExportFileError {
 impl ExportHeader {
     /// Creates the header of the current version.
     pub fn new(table: &str, definition: Value, function_source: Option<String>) -> Self {
-        Self { tombolo_export: VERSION, table: table.to_owned(), definition, function_source }
+        Self {
+            tombolo_export: VERSION,
+            table: table.to_owned(),
+            definition,
+            function_source,
+            unknown: Map::new(),
+        }
+    }
+
+    /// Returns the note about the members that this release does not know, if it has any.
+    pub fn note(&self) -> Option<String> {
+        let mut unknown = UnknownMembers::default();
+        self.unknown.keys().for_each(|name| unknown.count(name));
+        unknown.note()
     }
 
     /// Returns true if a file that begins with `text` is a whole export, of any version.

@@ -51,6 +51,9 @@ pub(super) fn run(
         return Err(CliError::Usage { detail: detail.to_owned() });
     }
     let (header, items) = check(source)?;
+    if let Some(note) = header.note() {
+        print_note(&note);
+    }
     let name = &arguments.table;
     let existing = match target::find(cx, name) {
         Err(failure @ CliError::Unreachable { .. }) if arguments.loading.dry_run => {

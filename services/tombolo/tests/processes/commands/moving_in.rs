@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::run;
-use crate::support::{CliRun, LocalCluster, LocalRegion};
+use crate::support::{CliRun, LocalCluster, LocalRegion, eventually};
 
 fn load(region: &LocalRegion, table: &str, options: &[&str], file: &str) -> CliRun {
     CliRun::with_input(
@@ -59,6 +59,37 @@ fn a_region_keeps_the_digits_and_the_revisions_of_an_export() {
     let plain = load(a, "document", &[], &dump).expect(4);
     assert!(plain.errors.contains("not loaded: losing revisions (1): ann\n"), "{plain:?}");
     assert_eq!(plain.json()["written"], 1);
+}
+
+#[test]
+fn loaded_attachments_keep_their_types_and_loaded_dates_sort_by_time() {
+    let cluster = LocalCluster::start_alone(&|_| {});
+    let a = cluster.at("a");
+    a.define("trips", "revisions");
+    noted(
+        &load(a, "trips", &[], include_str!("../../../../files/tests/programs/couchbackup.txt")),
+        "CouchDB",
+    );
+    let may = a.call("GET", "/couch/trips/may", None).expect(200);
+    assert_eq!(may["_attachments"]["map.png"]["content_type"], "image/png");
+
+    run(a, "tables define events --type document --index by_time=/at").expect(0);
+    let export = include_str!("../../../../files/tests/programs/mongoexport-relaxed.json");
+    noted(&load(a, "events", &[], export), "MongoDB");
+    eventually("the index is ready", || {
+        a.call("GET", "/v1/tables/events/indexes", None).body["indexes"][0]["state"] == "ready"
+    });
+    let listed = run(a, "scan events --index by_time -o json").expect(0);
+    let keys: Vec<_> = listed
+        .out
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).unwrap()["key"].clone())
+        .collect();
+    assert_eq!(keys, ["65a1b2c3d4e5f60718293a41", "moon", "second", "fraction", "7"]);
+
+    let whole = run(a, "export events --whole").expect(0).out;
+    let extended = whole.replacen(r#""table":"#, r#""owner":"ann","table":"#, 1);
+    noted(&load(a, "events", &[], &extended), "unknown members, skipped (1): owner");
 }
 
 #[test]
