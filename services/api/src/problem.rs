@@ -91,6 +91,10 @@ pub(crate) enum Problem {
     /// The body is compressed.
     #[error("compressed bodies are not supported; remove the Content-Encoding header")]
     ContentEncoding,
+    #[error("the Content-Encoding is not supported; send the body with gzip, or uncompressed")]
+    UnknownCompression,
+    #[error("the body's gzip data is cut off or damaged: {0}")]
+    BrokenGzip(std::io::Error),
     #[error("the body is longer than {bytes_max} bytes")]
     TooLarge { bytes_max: usize },
     /// The value or the patch of an entry is too large.

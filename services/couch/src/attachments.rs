@@ -117,7 +117,8 @@ pub(crate) async fn write(
         return documents::write(db, submission, RevisionMode::Edit, StatusCode::OK).await;
     }
     let content_type = body::content_type(request).map(str::to_owned);
-    let md5 = request.headers().get("content-md5");
+    // The `Content-MD5` of a compressed body is not that of the attachment. The checksum of gzip takes its place.
+    let md5 = if request.is_compressed()? { None } else { request.headers().get("content-md5") };
     let digest = md5.map(|md5| format!("md5-{}", md5.as_bytes().escape_ascii()));
     let read = body::read(request, bytes_max, move |bytes| {
         let attachment = submission::inline(&name, content_type, bytes, digest.as_deref())?;

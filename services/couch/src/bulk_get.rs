@@ -171,7 +171,8 @@ impl BulkGetAnswer {
         let revs = match wanted.rev()? {
             Some(rev) if self.is_latest => render::latest(&tree, rev.parse()?),
             Some(rev) => vec![rev.parse()?],
-            None => tree.winner().iter().map(|leaf| leaf.id.clone()).collect(),
+            // couchbackup names no revision, and would otherwise lose every conflict.
+            None => tree.leaves().map(|leaf| leaf.id.clone()).collect(),
         };
         if revs.first().is_none_or(|rev| tree.body(rev).is_none()) {
             return Err(CouchError::missing());

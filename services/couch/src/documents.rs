@@ -192,7 +192,9 @@ async fn receive(
     request: &mut MountRequest<'_>,
 ) -> Result<(Submission, RequestMemory), CouchError> {
     let refusal = move |error| mode.document_error(error);
-    if mode == RevisionMode::Replicate && body::declared_length(request) > Some(DOCUMENTS_BYTES_MAX)
+    if mode == RevisionMode::Replicate
+        && !request.is_compressed()?
+        && body::declared_length(request) > Some(DOCUMENTS_BYTES_MAX)
     {
         // A client that is still sending would see a broken connection instead of the answer.
         request.filtered_body(PUSH_BYTES_MAX, 0, |_, _| {}).await?;
@@ -205,7 +207,7 @@ async fn receive(
         _ => None,
     };
     let limits = db.limits();
-    let mut parser = SubmissionParser::new(limits);
+    let mut parser = SubmissionParser::new(limits, mode);
     let bytes = request.body(DOCUMENTS_BYTES_MAX).await?;
     let length = bytes.len();
     let mut memory = db.memory(Purpose::Work);

@@ -6,7 +6,7 @@ use tombolo_datatypes::{JsonText, RevisionsState};
 use crate::query::CouchQuery;
 use crate::render::RenderOptions;
 use crate::route::CouchRoute;
-use crate::submission::{RevisionLimits, Submission, SubmissionParser};
+use crate::submission::{RevisionLimits, RevisionMode, Submission, SubmissionParser};
 use crate::{bulk_docs, multipart, selector, sequence};
 
 /// Gives `bytes` to every parser, and returns the reasons of the refusals.
@@ -39,11 +39,12 @@ pub fn parse_all(bytes: &[u8]) -> Vec<String> {
 }
 
 fn parser() -> SubmissionParser {
-    SubmissionParser::new(RevisionLimits {
+    let limits = RevisionLimits {
         json_bytes_max: 1 << 20,
         attachments_bytes_max: 1 << 16,
         attachments_max: 1 << 10,
-    })
+    };
+    SubmissionParser::new(limits, RevisionMode::Replicate)
 }
 
 /// Panics unless the body parses to itself again, and can be a first revision.

@@ -78,6 +78,7 @@ pub(crate) struct RevisionLimits {
 #[derive(Clone)]
 pub(crate) struct SubmissionParser {
     limits: RevisionLimits,
+    mode: RevisionMode,
     /// The ancestors and attachments so far.
     references: usize,
     /// The attachments that follow the document.
@@ -123,8 +124,8 @@ impl<'a> SpecialMembers<'a> {
 }
 
 impl SubmissionParser {
-    pub(crate) fn new(limits: RevisionLimits) -> Self {
-        Self { limits, references: 0, parts: VecDeque::new() }
+    pub(crate) fn new(limits: RevisionLimits, mode: RevisionMode) -> Self {
+        Self { limits, mode, references: 0, parts: VecDeque::new() }
     }
 
     pub(crate) fn single(&mut self, body: &[u8]) -> Result<Submission, CouchError> {

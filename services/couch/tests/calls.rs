@@ -1,6 +1,8 @@
 //! These tests call one region over HTTP. Those with PouchDB are in `services/clients`.
 #![expect(clippy::unwrap_used, reason = "what fails fails the test, and says where")]
 
+#[path = "calls/compression.rs"]
+mod compression;
 #[path = "calls/pushes.rs"]
 mod pushes;
 
@@ -127,14 +129,17 @@ impl Db {
     }
 
     async fn send(&self, line: &str, length: usize, body: &str) -> JsonAnswer {
+        self.send_with(line, &format!("Content-Length: {length}"), body.as_bytes()).await
+    }
+
+    async fn send_with(&self, line: &str, own_headers: &str, body: &[u8]) -> JsonAnswer {
         let line = line.replacen(' ', " /couch/db", 1);
         let headers = "Host: localhost\r\nConnection: close\r\nContent-Type: application/json";
         let headers = format!("{headers}\r\nAuthorization: Bearer {}", self.token);
-        let request =
-            format!("{line} HTTP/1.1\r\n{headers}\r\nContent-Length: {length}\r\n\r\n{body}");
+        let request = format!("{line} HTTP/1.1\r\n{headers}\r\n{own_headers}\r\n\r\n");
         let mut stream = TcpStream::connect(self.address).await.unwrap();
         let mut answer = String::new();
-        stream.write_all(request.as_bytes()).await.unwrap();
+        stream.write_all(&[request.as_bytes(), body].concat()).await.unwrap();
         stream.read_to_string(&mut answer).await.unwrap();
         let (head, body) = answer.split_once("\r\n\r\n").unwrap();
         let status = head.split(' ').nth(1).unwrap().parse().unwrap();
@@ -364,6 +369,21 @@ async fn a_long_read_waits_for_memory_and_then_misses_nothing() {
             let (waited, ()) = tokio::join!(db.call(&line, body), make_room);
             assert!(waited.body == alone.body, "{line}");
         }
+    })
+    .await;
+}
+
+#[actix_rt::test]
+async fn a_bulk_get_without_a_revision_gives_every_leaf_and_the_winner_first() {
+    with_database(async |db| {
+        let leaves = [
+            json!({"_id": "a", "_rev": "1-d"}),
+            json!({"_id": "a", "_rev": "1-c"}),
+            json!({"_id": "a", "_rev": "3-z", "_deleted": true}),
+        ];
+        db.call("POST /_bulk_docs", json!({"new_edits": false, "docs": leaves})).await;
+        let read = db.call("POST /_bulk_get", json!({"docs": [{"id": "a"}]})).await.body;
+        assert_eq!(read["results"][0]["docs"], json!(leaves.map(|leaf| json!({"ok": leaf}))));
     })
     .await;
 }

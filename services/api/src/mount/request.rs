@@ -15,7 +15,7 @@ use crate::data::changes::FeedStreams;
 use crate::http::route::{PATH_BYTES_MAX, Rule};
 use crate::problem::{AccessRefusal, Problem};
 use crate::request::ApiRequest;
-use crate::request::body::{BodyLimits, read_filtered};
+use crate::request::body::{BodyLimits, is_gzip, read_filtered, read_gzip};
 use crate::request::context::ApiContext;
 use crate::telemetry::metrics::RequestMetrics;
 
@@ -83,15 +83,30 @@ impl<'a> MountRequest<'a> {
         Ok(self.access.admit_entries(&self.inner, count)?)
     }
 
+    /// Returns true if the body is compressed with gzip. It refuses any other encoding.
+    pub fn is_compressed(&self) -> Result<bool, Refusal> {
+        Ok(is_gzip(self.headers())?)
+    }
+
     /// Reads the body, and reserves its memory until the request is answered.
+    ///
+    /// It inflates a compressed body, and `bytes_max` then limits the inflated bytes.
     pub async fn body(&mut self, bytes_max: usize) -> Result<Bytes, Refusal> {
         let limits = BodyLimits { bytes_max, is_upload: true, ..self.cx.body_limits };
-        self.inner.body(self.cx, limits).await.map_err(|problem| self.refuse(problem))
+        if !self.is_compressed()? {
+            return self.inner.body(self.cx, limits).await.map_err(|problem| self.refuse(problem));
+        }
+        let ApiRequest { headers, payload, context, guard, .. } = &mut self.inner;
+        let account = context.account(self.cx.region.memory());
+        let mut read = Box::pin(read_gzip(headers, payload, limits, account));
+        let inflated = guard.during(read.as_mut()).await.flatten();
+        drop(read);
+        self.inner.hold_body(self.cx, inflated).map_err(|problem| self.refuse(problem))
     }
 
     /// Works like [`Self::body`], but `filter` adds each chunk to the bytes that are kept, or leaves parts out.
     ///
-    /// It must keep at most `kept_bytes_max`, because no more memory is reserved.
+    /// It must keep at most `kept_bytes_max`, because no more memory is reserved. A compressed body is refused.
     pub async fn filtered_body(
         &mut self,
         bytes_max: usize,

@@ -83,14 +83,16 @@ impl Problem {
             Self::BadCursor(_) => Code::BadCursor,
             Self::NotSupportedYet { .. } => Code::NotSupportedYet,
             Self::StrongNeedsHome => Code::StrongNeedsHome,
-            Self::MediaType { .. } | Self::ContentEncoding => Code::UnsupportedMediaType,
+            Self::MediaType { .. } | Self::ContentEncoding | Self::UnknownCompression => {
+                Code::UnsupportedMediaType
+            }
             Self::TooLarge { .. } | Self::ValueTooLarge { .. } => Code::ValueTooLarge,
             Self::BadEntry { .. } => Code::BadEntry,
             Self::TooManyEntries { .. } => Code::TooManyEntries,
             Self::AtEntry { problem, .. } => problem.code(),
             Self::HeadTimeout { .. } => Code::HeadTimeout,
             Self::BodyTimeout { .. } => Code::BodyTimeout,
-            Self::BodyIncomplete => Code::BodyIncomplete,
+            Self::BodyIncomplete | Self::BrokenGzip(_) => Code::BodyIncomplete,
             Self::Json(_) | Self::BodyEncoding { .. } => Code::MalformedJson,
             Self::BadPatch { .. } => Code::BadPatch,
             Self::WrongOperation { .. } => Code::WrongTypeOperation,

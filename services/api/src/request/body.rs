@@ -3,7 +3,9 @@
 mod budget;
 mod encoding;
 mod filtered;
+mod gzip;
 pub(crate) mod slices;
+mod upload;
 
 use core::future::poll_fn;
 use core::pin::pin;
@@ -18,6 +20,7 @@ use actix_web::web::{Bytes, BytesMut};
 pub(crate) use self::budget::{TURN_BYTES, parse_aside, read_reserved};
 pub(crate) use self::encoding::parse_json;
 pub(crate) use self::filtered::read_filtered;
+pub(crate) use self::gzip::{is_gzip, read_gzip};
 use crate::http::client_timer::ClientTimer;
 use crate::problem::Problem;
 

@@ -82,7 +82,10 @@ impl PushBody {
         request: &mut MountRequest<'_>,
         limits: RevisionLimits,
     ) -> Result<Self, CouchError> {
-        if body::declared_length(request).is_some_and(|length| length <= DOCUMENTS_BYTES_MAX) {
+        // A megabyte of gzip could keep the filter busy with a gigabyte, so a compressed push has the lower limit.
+        if request.is_compressed()?
+            || body::declared_length(request).is_some_and(|length| length <= DOCUMENTS_BYTES_MAX)
+        {
             let text = request.body(DOCUMENTS_BYTES_MAX).await?;
             return Ok(Self { text, refusals: BTreeMap::new() });
         }

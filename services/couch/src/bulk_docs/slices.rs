@@ -94,7 +94,7 @@ impl PushSlices {
             documents.push(document);
         }
         documents.sort_by_key(|document| document.first_place);
-        let parser = SubmissionParser::new(db.limits());
+        let parser = SubmissionParser::new(db.limits(), mode);
         let planner = WritePlanner::new(db.clone(), mode);
         Ok(Self {
             db,
@@ -115,7 +115,7 @@ impl PushSlices {
     /// Begins another pass after the last slice.
     pub(super) fn rewind(&mut self) {
         self.planned = 0;
-        self.parser = SubmissionParser::new(self.db.limits());
+        self.parser = SubmissionParser::new(self.db.limits(), self.mode);
     }
 
     /// Plans the next slice, which `memory` then covers. After an error, no document is taken.

@@ -14,13 +14,17 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use tombolo_datatypes::{Attachment, Blob, DraftAttachment};
 
-use super::{SubmissionParser, gzip};
+use super::{RevisionMode, SubmissionParser, gzip};
 use crate::error::CouchError;
 use crate::raw;
 use crate::reply::BINARY;
 
 /// The longest name or content type.
 const ATTACHMENT_LABEL_BYTES_MAX: usize = 1 << 10;
+
+/// The beginnings of the types that CouchDB compresses by default.
+const COMPRESSED_TYPES: [&str; 4] =
+    ["text/", "application/javascript", "application/json", "application/xml"];
 
 #[derive(Default, Deserialize)]
 #[serde(default, expecting = "an attachment")]
@@ -34,6 +38,14 @@ struct SentAttachment<'a> {
     follows: bool,
     #[serde(borrow)]
     data: Option<Base64<'a>>,
+}
+
+impl SentAttachment<'_> {
+    /// Returns true if CouchDB may have inflated `data`. It then still names the digest of its compressed bytes.
+    fn may_be_inflated(&self) -> bool {
+        let content_type = self.content_type.as_deref().unwrap_or_default().to_ascii_lowercase();
+        self.data.is_some() && COMPRESSED_TYPES.iter().any(|start| content_type.starts_with(start))
+    }
 }
 
 #[derive(Default, Deserialize, PartialEq)]
@@ -65,10 +77,9 @@ impl SubmissionParser {
             check_name(&name)?;
             let sent = SentAttachment::deserialize(value)?;
             // The digest of a compressed attachment is not that of the stored bytes.
-            let digest = match sent.encoding {
-                Encoding::Identity => sent.digest.clone(),
-                Encoding::Gzip => None,
-            };
+            let was_compressed = sent.encoding == Encoding::Gzip
+                || self.mode == RevisionMode::Replicate && sent.may_be_inflated();
+            let digest = if was_compressed { None } else { sent.digest.clone() };
             let attachment = if sent.stub {
                 DraftAttachment::Stub { digest }
             } else {

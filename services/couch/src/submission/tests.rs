@@ -6,11 +6,9 @@ use tombolo_datatypes::DraftAttachment;
 use super::*;
 
 fn parser() -> SubmissionParser {
-    SubmissionParser::new(RevisionLimits {
-        json_bytes_max: 100,
-        attachments_bytes_max: 6,
-        attachments_max: 2,
-    })
+    let limits =
+        RevisionLimits { json_bytes_max: 100, attachments_bytes_max: 6, attachments_max: 2 };
+    SubmissionParser::new(limits, RevisionMode::Edit)
 }
 
 fn refusal(document: &serde_json::Value) -> Option<&'static str> {

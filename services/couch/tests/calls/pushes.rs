@@ -112,3 +112,24 @@ async fn a_document_that_is_full_of_conflicts_fails_the_push_until_one_is_settle
     })
     .await;
 }
+
+#[actix_rt::test]
+async fn a_pushed_text_may_have_the_digest_of_its_compressed_bytes() {
+    with_database(async |db| {
+        for (line, content_type, status) in [
+            ("PUT /a?new_edits=false", "text/plain", 201),
+            ("PUT /b?new_edits=false", "application/json; charset=utf-8", 201),
+            ("PUT /c?new_edits=false", "image/png", 403),
+            ("PUT /a", "text/plain", 400),
+        ] {
+            let digest = "md5-QTVOnBwGnrw6Tx9YG1ZRyA==";
+            let note = json!({"content_type": content_type, "digest": digest, "data": "aGk="});
+            let answer =
+                db.call(line, json!({"_rev": "1-a", "_attachments": {"note": note}})).await;
+            assert_eq!(answer.status, status, "{line}");
+        }
+        let stored = db.get("/a").await;
+        assert_eq!(stored["_attachments"]["note"]["digest"], "md5-SfaKXIST7CwL9ImCHCH8Ow==");
+    })
+    .await;
+}
