@@ -11,6 +11,7 @@ mod way_back;
 use serde_json::json;
 use tombolo_resp::Reply;
 
+use self::pair::{RunningFollower, await_equal};
 use super::rest::{export, fill};
 use super::{start_alone, start_redis};
 use crate::demo::secure_demo;
@@ -144,4 +145,11 @@ fn an_import_uses_tls_tokens_and_passwords_and_shows_no_secret() {
     assert!(untrusted.code != 0 && !untrusted.errors.contains(&token), "{untrusted:?}");
     import(&format!("{back} --source-ca {ca}")).expect(0);
     assert_eq!(source.call("GET k"), Reply::bulk("v"));
+
+    source.call("CONFIG SET notify-keyspace-events EA");
+    let forth = format!("{from} --to {region} --ca {ca} --token {token}");
+    let mut follower = RunningFollower::start(&forth);
+    source.call("RENAME k renamed");
+    await_equal(&format!("{back} --source-ca {ca}"));
+    follower.process.stop();
 }

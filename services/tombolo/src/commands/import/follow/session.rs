@@ -18,12 +18,15 @@ use crate::commands::import::copier::Copier;
 use crate::commands::import::miss::{Miss, about_key};
 use crate::commands::import::route::{DatabasePair, Route, ServerPair};
 use crate::commands::import::scan::PAGE_KEYS;
-use crate::commands::import::watcher::SourceWatcher;
+use crate::commands::import::watcher::{SourceKey, SourceWatcher};
 use crate::failure::CliError;
 use crate::output::print_note;
 
 /// The shortest round. The writes to one key within it cost one copy.
 const ROUND: Duration = Duration::from_millis(100);
+/// A pass gets at least a quarter of the time that the dirty keys took, so that a hot key cannot starve it. With an
+/// equal share, the dirty keys would pile up as soon as they need half of the time.
+const PASS_TIME_DIVISOR: u32 = 4;
 
 pub(super) struct FollowSession<'a> {
     pub(super) route: &'a Route,
@@ -49,7 +52,7 @@ impl FollowSession<'_> {
             }
             self.copy_dirty_keys()?;
             let rest = if let Some(running) = pass {
-                pass = self.advance(running, began.elapsed().max(ROUND))?;
+                pass = self.advance(running, ROUND.max(began.elapsed() / PASS_TIME_DIVISOR))?;
                 Duration::ZERO
             } else {
                 self.status.update(|it| {
@@ -123,18 +126,18 @@ impl FollowSession<'_> {
                     self.watcher.mark(key);
                     continue;
                 }
-                // Such an error says nothing about the key, so it must not cause a deletion.
-                Err(Miss::Unreadable(error))
-                    if error != TOO_LARGE && error_kind(&error) != "ERR" =>
-                {
+                // An error of the source says nothing about the key's value, so it causes no deletion.
+                Err(Miss::Unreadable(error)) if error_kind(&error) == "ERR" => {
+                    self.refuse(&key, &format!("{error}; any old value stays in the target"));
+                    continue;
+                }
+                Err(Miss::Unreadable(error)) if error != TOO_LARGE => {
                     return Err(self.servers.source.refused("a read", &error));
                 }
                 Err(Miss::Unreadable(error) | Miss::Refused(error)) => error,
                 Err(Miss::Stopped(failure)) => return Err(failure),
             };
-            if self.refused.insert(key.clone()) {
-                print_note(&about_key(pair.from, &key.1, &format!("{error}; it is left out")));
-            }
+            self.refuse(&key, &format!("{error}; it is left out"));
             outdated.push(key.1);
         }
         let deleted = if pair.to < DATABASES { self.delete(pair, &outdated)? } else { 0 };
@@ -144,6 +147,12 @@ impl FollowSession<'_> {
             it.not_written = self.refused.count();
         });
         Ok(())
+    }
+
+    fn refuse(&mut self, key: &SourceKey, cause: &str) {
+        if self.refused.insert(key.clone()) {
+            print_note(&about_key(key.0, &key.1, cause));
+        }
     }
 
     /// Returns the number of keys that the target had. It fails if the target keeps one.

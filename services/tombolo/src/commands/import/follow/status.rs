@@ -27,7 +27,7 @@ pub(super) struct FollowStatus {
     pub(super) signalled_at: Option<Instant>,
     pub(super) written: u64,
     pub(super) deleted: u64,
-    /// The keys that the target lacks now, because it has refused them.
+    /// The keys whose latest copy has failed.
     pub(super) not_written: usize,
     pub(super) has_expiring_fields: bool,
 }

@@ -10,13 +10,17 @@ use std::time::{Duration, Instant};
 use tombolo_resp::Reply;
 
 use super::pair::{EVENTS, RealRedis, RunningFollower, await_equal};
-use crate::redis::start_alone;
+use crate::redis::{await_reply, start_alone};
 use crate::support::{RespClient, throttle};
 
 const WRITES_PER_SECOND: u32 = 2_000;
 const PIPELINE_WRITES: u32 = 20;
 /// The follower prints one status a second. The test reads one for this many keys.
 const KEYS_PER_STATUS: usize = 16_000;
+
+fn key_count() -> usize {
+    std::env::var("TOMBOLO_FOLLOW_KEYS").map_or(1_000, |keys| keys.parse().unwrap())
+}
 
 /// Returns a write to key `number`. Of ten keys, seven are strings, and the others a hash, a sorted set and a list.
 fn write(number: usize, version: usize) -> String {
@@ -51,8 +55,11 @@ fn keep_writing(address: SocketAddr, keys: usize, is_done: &AtomicBool) -> f64 {
                 write(number, version as usize)
             }
         };
-        send(&mut client, &(writes..writes + PIPELINE_WRITES).map(command).collect::<Vec<_>>());
-        writes += PIPELINE_WRITES;
+        // A slow reply is made up for by a longer pipeline.
+        let due = u32::try_from((began.elapsed() * WRITES_PER_SECOND).as_secs()).unwrap();
+        let end = due.clamp(writes + PIPELINE_WRITES, writes + WRITES_PER_SECOND);
+        send(&mut client, &(writes..end).map(command).collect::<Vec<_>>());
+        writes = end;
         throttle(
             (Duration::from_secs(1) * writes / WRITES_PER_SECOND).saturating_sub(began.elapsed()),
         );
@@ -104,7 +111,7 @@ fn follow_under_load(direction: &str, from: SocketAddr, to: SocketAddr, keys: us
 
 #[test]
 fn a_busy_server_is_followed_in_and_back_and_compares_equal() {
-    let keys = std::env::var("TOMBOLO_FOLLOW_KEYS").map_or(1_000, |keys| keys.parse().unwrap());
+    let keys = key_count();
     let cluster =
         start_alone(&|settings| settings.redis.notify_keyspace_events = "EA".parse().unwrap());
     let region = cluster.at("a").redis();
@@ -116,4 +123,26 @@ fn a_busy_server_is_followed_in_and_back_and_compares_equal() {
     follow_under_load("in", redis.address, region, keys);
     redis.ask("FLUSHALL");
     follow_under_load("back", region, redis.address, keys);
+}
+
+#[test]
+#[expect(clippy::print_stdout, reason = "the figures go into the manual")]
+fn a_change_of_one_field_of_a_large_hash_arrives() {
+    let cluster = start_alone(&|_| ());
+    let mut region = RespClient::to(cluster.at("a"));
+    let mut redis = RealRedis::start(&EVENTS);
+    let fields = key_count() / 50;
+    let writes: Vec<_> = (0..fields).map(|it| format!("HSET hash f{it} {it:0100}")).collect();
+    for page in writes.chunks(100) {
+        send(&mut redis.client, page);
+    }
+    let _follower = RunningFollower::start(&redis.to(cluster.at("a").redis()));
+    let mut delays = [1, 2, 3, 4, 5].map(|version| {
+        let began = Instant::now();
+        redis.ask(&format!("HSET hash f0 {version}"));
+        await_reply(&mut region, "HGET hash f0", &version.to_string());
+        began.elapsed()
+    });
+    delays.sort_unstable();
+    println!("a change in a hash of {fields} fields: median delay {:.1?}", delays[2]);
 }

@@ -84,16 +84,19 @@ fn a_follower_refuses_itself_as_the_target_and_both_directions_at_once() {
 
 #[test]
 fn a_source_that_hides_its_identity_or_its_keys_causes_no_deletion() {
-    let mut source = RealRedis::start(&EVENTS);
+    let mut source =
+        RealRedis::start(&[&EVENTS[..], &["--rename-command", "SMEMBERS", ""]].concat());
     let mut target = RealRedis::start(&[]);
-    source.ask("SET a 1; ACL SETUSER reader on >x ~* &* +@all -info");
+    target.ask("SADD set old");
+    source.ask("SET a 1; SADD set new; ACL SETUSER reader on >x ~* &* +@all -info");
     let route = format!("reader:x@{}", source.to(target.address));
     RunningFollower::spawn(&route).expect_refusal("+info");
     source.ask("ACL SETUSER reader +info");
     let follower = RunningFollower::start(&route);
+    assert!(follower.process.log().contains("key \"set\": ERR unknown command"));
     source.ask("ACL SETUSER reader -get; SET a 2");
     follower.expect_refusal("NOPERM");
-    assert_eq!(target.ask("GET a"), "1");
+    assert_eq!(target.ask("GET a; SMEMBERS set"), "1; [old]");
 }
 
 #[test]
