@@ -424,6 +424,6 @@ fn a_definition_of_version_2_has_one_form_and_counts_that_fit() {
         assert_eq!(decode(own, "quorum", &[2, 2, n, w, r, 1]), malformed("definition"));
     }
     assert_eq!(decode(own, "multi_leader", &[2, 0]), malformed("definition"));
-    let later = DecodeError::UnknownVersion { what: "definition", version: 10 };
-    assert_eq!(decode(own, "quorum", &[10]), Err(later));
+    let later = DecodeError::UnknownVersion { what: "definition", version: 11 };
+    assert_eq!(decode(own, "quorum", &[11]), Err(later));
 }

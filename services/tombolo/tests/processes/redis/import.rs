@@ -80,7 +80,7 @@ fn an_import_copies_all_databases_with_their_deadlines_and_can_be_repeated() {
 #[test]
 fn an_import_names_the_keys_that_it_cannot_copy_and_leaves_no_part_of_them() {
     let root = tempfile::tempdir().unwrap();
-    let cluster = start_alone(&|_| ());
+    let cluster = start_alone(&|settings| settings.redis.string_bytes_max = 1 << 20);
     let to = cluster.at("a").redis();
     let before_7 = ["--databases", "17", "--rename-command", "PEXPIRETIME", ""];
     let (_redis, from, mut source) = start_redis(root.path(), &before_7);
@@ -110,7 +110,11 @@ fn an_import_names_the_keys_that_it_cannot_copy_and_leaves_no_part_of_them() {
 #[test]
 fn a_collection_that_is_too_large_to_rename_is_announced_and_copied_in_place() {
     let root = tempfile::tempdir().unwrap();
-    let cluster = start_alone(&|_| ());
+    // A change then holds 8 MiB.
+    let cluster = start_alone(&|settings| {
+        settings.items.item_bytes_max = 1 << 20;
+        settings.items.redis_bytes_max = 16 << 20;
+    });
     let (_redis, from, mut source) = start_redis(root.path(), &[]);
     source.call(&format!("SADD set {}", numbered(9, &|n| n.to_string().repeat(1_000_000))));
     source.call("PEXPIREAT set 4102444800001");

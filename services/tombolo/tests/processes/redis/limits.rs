@@ -18,7 +18,7 @@ fn start_patient() -> LocalCluster {
 #[test]
 fn the_longest_string_and_bitmap_pass_a_home_a_restart_and_an_export() {
     let mut cluster = start_patient();
-    define_with_home(&cluster, 0, "sync");
+    define_with_home(&cluster, 0, "async");
     let mut b = RespClient::to(cluster.at("b"));
     let value = "x".repeat(STRING_BYTES);
     assert_eq!(b.ask(&format!("SET s old; SET s {value}; HSET h f {value}")), "OK; OK; 1");
@@ -44,7 +44,7 @@ fn the_longest_string_and_bitmap_pass_a_home_a_restart_and_an_export() {
 #[test]
 fn a_transaction_and_a_script_delete_fifty_thousand_keys_through_a_home() {
     let cluster = start_patient();
-    define_with_home(&cluster, 0, "sync");
+    define_with_home(&cluster, 0, "async");
     let mut client = RespClient::to(cluster.at("b"));
     let keys: Vec<_> = (0..50_000).map(|nth| format!("site:posts:{nth}")).collect();
     let fill = format!("MSET {} text", keys.join(" text "));

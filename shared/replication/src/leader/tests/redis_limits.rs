@@ -14,6 +14,7 @@ fn upgrade(leader: &mut Leader, protocol: u8) {
 /// A change holds 1 MiB under these limits.
 fn small_leader() -> (Leader, TableId) {
     let limits = ItemLimits {
+        value_bytes_max: 64 << 10,
         item_bytes_max: 400 << 10,
         change_bytes_max: 1 << 20,
         ..ItemLimits::default()
