@@ -130,6 +130,7 @@ impl Unit {
                     }
                 }
                 for Invocation { command, request, .. } in invocations {
+                    transaction.check_lengths(request)?;
                     replies.push(transaction.execute(command, request)?);
                 }
             }

@@ -56,11 +56,16 @@ impl VisibleValue<'_> {
         }
     }
 
+    /// True if it is all data of a Redis key. Many conflicts of an item can have that as their winner.
+    pub fn is_whole_key(self) -> bool {
+        matches!(self, Self::Redis(crate::redis::Value::Key(..)))
+    }
+
     /// Returns the size that it adds to a conflict. The leaves of a container count by themselves.
     pub fn own_bytes(self) -> usize {
         match self {
             Self::Json(text) => text.as_str().len(),
-            Self::Redis(value) => value.bytes(),
+            Self::Redis(value) => value.stored_bytes(),
             Self::Integer(_)
             | Self::Clamped(_)
             | Self::Boolean(_)

@@ -148,6 +148,15 @@ impl<'a> Transaction<'a> {
         Ok(reply)
     }
 
+    /// Ends the transaction if an argument is too long. The client's region may have admitted it under a higher limit.
+    pub fn check_lengths(&self, request: &[Bytes]) -> Result<(), Abort> {
+        let longest = request.iter().map(|argument| argument.len()).max().unwrap_or(0);
+        self.budget.check_value(longest).map_err(|fault| match fault {
+            CommandFault::Error(line) => Abort::Failed(Reply::Error(line)),
+            CommandFault::Abort(abort) => abort,
+        })
+    }
+
     /// Returns the operation for each written key, in key order.
     pub fn finish(self) -> Vec<(Key, Operation)> {
         if self.only_reads {

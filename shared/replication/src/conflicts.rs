@@ -65,8 +65,15 @@ pub fn conflicts(
         return Vec::new();
     }
     let lost = resolver.resolver().all_conflicts(state);
+    // The records share its text, which may have megabytes.
+    let mut whole_key = None;
     let records = lost.into_iter().map(|lost| {
-        let writes = (lost.lost.into(), lost.kept.into());
+        let kept = if lost.kept.value.is_some_and(VisibleValue::is_whole_key) {
+            RecordedWrite::clone(whole_key.get_or_insert_with(|| lost.kept.into()))
+        } else {
+            lost.kept.into()
+        };
+        let writes = (lost.lost.into(), kept);
         let why = (lost.reason, lost.outcome);
         ConflictRecord::new((table, key), lost.element.cloned(), writes, resolver, why)
     });

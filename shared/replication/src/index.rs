@@ -84,7 +84,8 @@ impl Index {
         let mut id = [0; 16];
         let eviction = table.shape.schema.eviction;
         // Each policy has its own index by last write. No other index has a policy.
-        let parts = fields.iter().map(Pointer::as_str).chain(eviction.name_unless_default());
+        let policy = eviction.name_unless_default().filter(|_| fields.is_empty());
+        let parts = fields.iter().map(Pointer::as_str).chain(policy);
         for part in [&*table.id.to_string()].into_iter().chain(parts) {
             hasher.update(&(part.len() as u64).to_be_bytes()).update(part.as_bytes());
         }

@@ -117,9 +117,9 @@ impl Crdt for RedisState {
         /// The longest escape of one byte in JSON.
         const ESCAPED_BYTES: usize = 6;
         // A bitmap stores no zeros between its blocks.
-        let composed_bytes =
-            if self.elements.has_blocks() { self.string_parts().estimated_bytes() } else { 0 };
-        ESCAPED_BYTES * content_bytes.max(composed_bytes.min(value::SHOWN_BITMAP_BYTES_MAX))
+        let is_composed = self.elements.has_blocks() && !self.shows_only_length();
+        let composed_bytes = if is_composed { self.string_parts().estimated_bytes() } else { 0 };
+        ESCAPED_BYTES * content_bytes.max(composed_bytes)
     }
 
     fn cells_mut(&mut self) -> (&mut Live<KeyWrite>, Option<&mut CellMap<ElementWrite>>) {

@@ -12,7 +12,7 @@ use tombolo_resp::{Bytes, Parser, Reply};
 
 pub(super) use self::large::is_temporary;
 use super::DATABASES;
-use super::connection::{RespConnection, error_kind, reason, strings};
+use super::connection::{RespConnection, TOO_LARGE, error_kind, reason, strings};
 use super::deadline::DeadlineCommand;
 use super::key::{BATCH_BYTES, EncodedTransaction, ImportedKey, measure};
 use super::miss::Miss;
@@ -62,6 +62,9 @@ impl<'a> Copier<'a> {
                 Ok(_) if pair.to >= DATABASES => {
                     let cause = format!("a region has no database {}", pair.to);
                     self.record(name, Err(Miss::Refused(cause)))?;
+                }
+                Ok(it) if it.is_too_long() => {
+                    self.record(name, Err(Miss::Unreadable(TOO_LARGE.to_owned())))?;
                 }
                 Ok(it) if it.needs_pieces() => self.copy_large(&it.key)?,
                 Ok(it) => {

@@ -5,6 +5,7 @@ use tombolo_resp::{Bytes, Reply, encode_request};
 
 use super::connection::{RespConnection, reason, strings};
 use super::miss::Miss;
+use crate::client::ANSWER_BYTES_MAX;
 use crate::failure::CliError;
 
 /// The number of elements that one command asks for.
@@ -31,6 +32,11 @@ impl MeasuredKey {
     pub(super) fn needs_pieces(&self) -> bool {
         self.key.kind == Kind::Stream
             || self.key.kind != Kind::String && self.length > PIECE_ELEMENTS
+    }
+
+    /// True if no reply may hold the key. A few stored bits can make a string of 512 MiB.
+    pub(super) fn is_too_long(&self) -> bool {
+        self.key.kind == Kind::String && self.length as u64 > ANSWER_BYTES_MAX
     }
 
     pub(super) fn estimated_bytes(&self) -> usize {

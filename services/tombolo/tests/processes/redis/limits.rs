@@ -35,6 +35,9 @@ fn the_longest_string_and_bitmap_pass_a_home_a_restart_and_an_export() {
     let a = cluster.at("a");
     let item = a.get("/v1/tables/redis-0/items/bits");
     assert_eq!((&item["length"], &item["value"]), (&json!(536_870_912), &json!(null)));
+    assert_eq!(b.ask("SETBIT sparse 20000000 1; SETBIT short 10000000 1"), "0; 0");
+    assert_eq!(a.get("/v1/tables/redis-0/items/sparse")["length"], 2_500_001);
+    assert!(a.get("/v1/tables/redis-0/items/short")["value"].is_string());
     let export = CliRun::at(a, &["export", "redis-0", "--whole"]).expect(0).out;
     assert_eq!(b.ask("FLUSHDB"), "OK");
     CliRun::with_input(a, &["put", "redis-0", "--from", "-"], &export).expect(0);
@@ -87,4 +90,19 @@ fn a_collection_that_can_be_copied_can_be_renamed() {
     let replies = client.ask(&format!("HSET moved more {}; RENAME moved h", "x".repeat(8 << 10)));
     assert!(replies.ends_with("so move its elements in parts"), "{replies}");
     assert_eq!(client.ask("EXISTS h; EXISTS moved"), "0; 1");
+}
+
+#[test]
+fn a_home_with_a_lower_limit_refuses_the_whole_transaction() {
+    let cluster = LocalCluster::start_with(Distance::None, &|settings| {
+        listen_for_redis(settings);
+        if settings.region.name.as_str() == "a" {
+            settings.redis.string_bytes_max = 1 << 10;
+        }
+    });
+    define_with_home(&cluster, 0, "async");
+    let value = "x".repeat(2 << 10);
+    let replies = RespClient::to(cluster.at("b"))
+        .ask(&format!("SET k old; MULTI; DEL k; SET k {value}; EXEC; GET k"));
+    assert!(replies.ends_with("(1024 bytes); see redis.string_bytes_max; old"), "{replies}");
 }

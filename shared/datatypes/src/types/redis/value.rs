@@ -9,8 +9,14 @@ use super::{BlockId, BlockKind, HyperLogLog, Kind, Levels, RedisState, Reset, Sh
 use crate::json::escaped;
 use crate::{DataType, ItemState, JsonText, Pointer, WriteId};
 
-/// A longer bitmap shows only its length. A few stored bytes would otherwise become gigabytes of JSON.
-pub(super) const SHOWN_BITMAP_BYTES_MAX: usize = 16 << 20;
+/// A longer bitmap shows only its length.
+const SHOWN_BITMAP_BYTES_MAX: usize = 16 << 20;
+
+/// The same for a bitmap that is mostly unwritten. Each zero takes six bytes of JSON, and none on disk.
+const SHOWN_SPARSE_BITMAP_BYTES_MAX: usize = 2 << 20;
+
+/// A bitmap is sparse if it is this many times as long as its stored data.
+const SPARSE_FACTOR: usize = 16;
 
 /// A Redis key, or a part of one.
 #[derive(Clone, Copy, Debug, Eq)]
@@ -73,6 +79,14 @@ impl RedisState {
         self.elements.has_bits && self.string_parts().estimated_bytes() > bytes_max
     }
 
+    /// True if the key's string is too long to be shown.
+    pub(super) fn shows_only_length(&self) -> bool {
+        let dense_bytes = SPARSE_FACTOR * Value::Key(Kind::String, self).stored_bytes();
+        self.is_bitmap_above(
+            dense_bytes.clamp(SHOWN_SPARSE_BITMAP_BYTES_MAX, SHOWN_BITMAP_BYTES_MAX),
+        )
+    }
+
     fn summary(&self, kind: Kind) -> JsonText {
         let length = if kind == Kind::String {
             self.string_parts().bytes()
@@ -99,6 +113,13 @@ impl Value<'_> {
         }
     }
 
+    /// Does [`Self::bytes`], but leaves out the blocks of a bitmap that were never written.
+    pub(crate) fn stored_bytes(self) -> usize {
+        let Self::Key(Kind::String, key) = self else { return self.bytes() };
+        let leaf_bytes = key.elements.cells.present_bytes(crate::Presence::Added);
+        self.bytes().min(key.base().map_or(0, |base| base.len()) + leaf_bytes)
+    }
+
     /// Returns the part that `pointer` names. An index asks every key for its field, so a collection that lacks the
     /// field is not read.
     pub(crate) fn at(self, pointer: &Pointer) -> Option<JsonText> {
@@ -117,7 +138,7 @@ impl Value<'_> {
 
     pub(crate) fn to_json(self) -> JsonText {
         let kind = match self {
-            Self::Key(Kind::String, key) if key.is_bitmap_above(SHOWN_BITMAP_BYTES_MAX) => {
+            Self::Key(Kind::String, key) if key.shows_only_length() => {
                 return key.summary(Kind::String);
             }
             Self::Key(kind, _) | Self::Element(kind, _) | Self::Increments(kind, ..) => kind,
@@ -199,7 +220,7 @@ impl PartialEq for Value<'_> {
             return ours.eq(theirs);
         }
         if let (Self::Key(Kind::String, ours), Self::Key(Kind::String, theirs)) = (*self, *other)
-            && ours.is_bitmap_above(SHOWN_BITMAP_BYTES_MAX)
+            && (ours.shows_only_length() || theirs.shows_only_length())
         {
             return ours.string_parts().blocks(0).eq(theirs.string_parts().blocks(0));
         }

@@ -71,7 +71,8 @@ impl Follower<'_> {
         }
         let pairs = route.used_pairs(&mut servers)?;
         let target_run = servers.target_info.field("run_id").unwrap_or_default().to_owned();
-        let is_known = self.target_run.as_ref() == Some(&target_run);
+        // A target that tells no `run_id` may be another server each time.
+        let is_known = !target_run.is_empty() && self.target_run.as_ref() == Some(&target_run);
         let pass = if is_known {
             KeyPass::repairing(&pairs, Repair::DeleteAndCopy)
         } else if self.extra == ExtraKeys::Delete {
