@@ -17,7 +17,7 @@ use core::cmp::Ordering;
 use core::fmt;
 use std::sync::Arc;
 
-pub(crate) use self::escapes::escaped;
+pub(crate) use self::escapes::{escaped, push_escaped};
 pub(crate) use self::members::{members, object, parts, string};
 pub(crate) use self::number::compare as compare_numbers;
 pub(crate) use self::order::{compare, kind};

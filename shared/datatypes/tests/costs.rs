@@ -6,6 +6,8 @@
 
 #[path = "costs/building.rs"]
 mod building;
+#[path = "costs/documents.rs"]
+mod documents;
 #[path = "costs/footprint.rs"]
 mod footprint;
 #[path = "costs/parts.rs"]

@@ -4,6 +4,7 @@
 //! Each replica's changes arrive in order, so an item's context can be a plain version vector.
 
 use core::iter::Peekable;
+use core::slice;
 use std::collections::BTreeMap;
 
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
@@ -108,9 +109,7 @@ impl<T> Live<T> {
     }
 
     /// Returns all entries, including those out of effect, earliest first.
-    pub fn all(
-        &self,
-    ) -> impl DoubleEndedIterator<Item = &CellEntry<T>> + ExactSizeIterator + Clone {
+    pub fn all(&self) -> slice::Iter<'_, CellEntry<T>> {
         self.0.iter()
     }
 

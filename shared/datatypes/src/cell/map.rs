@@ -90,6 +90,12 @@ impl<T: Content> CellMap<T> {
         self.find(path).map(|cell| &**cell)
     }
 
+    /// Returns a cell with its stored path. `order` compares another path with the wanted one.
+    pub(crate) fn get_by(&self, order: impl Fn(&Path) -> Ordering) -> Option<(&Path, &Live<T>)> {
+        let (path, cell) = self.cells.get_by(&order).or_else(|| self.removed.get_by(&order))?;
+        Some((path, cell))
+    }
+
     /// Returns all cells in the order of their paths.
     pub fn iter(&self) -> impl Iterator<Item = (&Path, &Live<T>)> {
         merged(self.cells.iter(), self.removed.iter())

@@ -52,10 +52,10 @@ impl Ord for Path {
         // A diff mostly compares clones, and need not fetch their text.
         if core::ptr::eq(self.0.as_str(), other.0.as_str()) {
             Ordering::Equal
-        } else if self.is_redis() && other.is_redis() {
-            self.0.cmp(&other.0)
         } else if self.is_field() && other.is_field() {
             self.cmp_fields(other)
+        } else if self.is_redis() && other.is_redis() {
+            self.0.cmp(&other.0)
         } else {
             self.0.cmp_value(&other.0)
         }

@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use super::scan::plain_bytes;
+
 /// Resolves the escapes of a validated string.
 pub(super) fn unescaped(raw: &str) -> Cow<'_, str> {
     if !raw.contains('\\') {
@@ -38,8 +40,16 @@ fn push(units: &mut Vec<u16>, c: char) -> char {
 /// Quotes `text` as a JSON string with minimal escapes.
 pub(crate) fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
+    push_escaped(&mut out, text);
+    out
+}
+
+/// Appends the result of [`escaped`] to `out`.
+pub(crate) fn push_escaped(out: &mut String, text: &str) {
+    let (plain, rest) = text.split_at(plain_bytes(text.as_bytes()));
     out.push('"');
-    for c in text.chars() {
+    out.push_str(plain);
+    for c in rest.chars() {
         match c {
             '"' => out.push_str("\\\""),
             '\\' => out.push_str("\\\\"),
@@ -57,5 +67,4 @@ pub(crate) fn escaped(text: &str) -> String {
         }
     }
     out.push('"');
-    out
 }

@@ -9,7 +9,8 @@ impl JsonText {
     pub fn at(&self, segments: impl IntoIterator<Item = impl AsRef<str>>) -> Option<Self> {
         let mut segments = segments.into_iter();
         let found = segments.try_fold(self.as_str(), |text, name| child(text, name.as_ref()))?;
-        Some(Self::from_checked(split_value(found).0))
+        let is_whole = found.len() == self.as_str().len();
+        Some(if is_whole { self.clone() } else { Self::from_checked(split_value(found).0) })
     }
 }
 

@@ -7,13 +7,15 @@ use super::lookup::split_value;
 
 /// Returns the unescaped names and the values of an object, or `None` if `text` is not an object.
 pub(crate) fn members(text: &str) -> Option<impl Iterator<Item = (Cow<'_, str>, &str)>> {
-    let mut parts = parts(text.strip_prefix('{')?);
+    let [b'{', ..] = text.as_bytes() else { return None };
+    let mut parts = parts(&text[1..]);
     Some(core::iter::from_fn(move || Some((string(parts.next()?)?, parts.next()?))))
 }
 
 /// Returns the characters of a string, or `None` for other values.
 pub(crate) fn string(text: &str) -> Option<Cow<'_, str>> {
-    Some(unescaped(text.strip_prefix('"')?.strip_suffix('"')?))
+    let [b'"', .., b'"'] = text.as_bytes() else { return None };
+    Some(unescaped(&text[1..text.len() - 1]))
 }
 
 /// Splits the inside of an array or object at its commas and colons, up to the closing bracket.

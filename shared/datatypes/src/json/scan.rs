@@ -52,7 +52,8 @@ pub(super) fn closing_quote(bytes: &[u8], mut at: usize) -> usize {
 }
 
 /// Returns the number of bytes before the first quote, backslash or control character. Tests eight at once.
-fn plain_bytes(text: &[u8]) -> usize {
+#[inline]
+pub(super) fn plain_bytes(text: &[u8]) -> usize {
     let each = |byte| u64::from_le_bytes([byte; 8]);
     // The lowest bit of the result marks the first byte below `limit` (Hacker's Delight, section 6-1).
     let below = |word: u64, limit| word.wrapping_sub(each(limit)) & !word & each(0x80);

@@ -30,8 +30,13 @@ impl JsonText {
     /// Returns bytes that sort as the values do, and are equal for [equivalent](Self::is_equivalent) values.
     pub fn sort_key(&self) -> Vec<u8> {
         let mut key = Vec::new();
-        add_node(&mut key, &parse(self.as_str()));
+        self.push_sort_key(&mut key);
         key
+    }
+
+    /// Appends the [sort key](Self::sort_key) to `out`.
+    pub fn push_sort_key(&self, out: &mut Vec<u8>) {
+        add_node(out, &parse(self.as_str()));
     }
 }
 

@@ -71,7 +71,7 @@ impl Field<'_> {
         let is_open = self.kind().is_some_and(super::FieldKind::needs_deletion);
         let deletions = self.tree.hiding_deletions(&self.path);
         let deletions = deletions.filter(|it| is_open && !self.within.contains(&it.dot));
-        let writes = writes.map(|entry| (self.path.clone(), entry.dot));
+        let writes = writes.map(|entry| (Path::clone(&self.path), entry.dot));
         writes.chain(deletions.map(|it| (self.path.deletions(), it.dot))).collect()
     }
 }
@@ -83,7 +83,8 @@ impl Tree {
         let mut child = path.clone();
         while let Some(path) = child.parent() {
             let field = self.field(&path);
-            let is_alone = |it: Field<'_>| it.path == child && it.visible().all(|it| it.dot == dot);
+            let is_alone =
+                |it: Field<'_>| *it.path == child && it.visible().all(|it| it.dot == dot);
             if !field.entries().any(|entry| entry.dot == dot) || !field.children().all(is_alone) {
                 break;
             }

@@ -42,7 +42,7 @@ impl<'a> Field<'a> {
 
     pub(super) fn loses(&self, entry: &CellEntry<FieldWrite>) -> bool {
         let is_listed_beneath = || {
-            let beneath = self.tree.hidden_within(&self.path).filter(|path| **path != self.path);
+            let beneath = self.tree.hidden_within(&self.path).filter(|path| **path != *self.path);
             let mut cells = beneath.filter_map(|path| self.tree.cells.get(path));
             cells.any(|cell| cell.all().any(|entry| !entry.value.is_removal()))
         };

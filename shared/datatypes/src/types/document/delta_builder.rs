@@ -10,8 +10,8 @@ use super::field::Field;
 use super::write::sorted;
 use super::{DocumentDelta, FieldKind, FieldWrite, Step, Tree};
 use crate::{
-    Basis, CellDelta, CellDeltas, Content, DeltaHeader, ItemLimits, LossReason, OperationError,
-    Path, Presence, Settlement,
+    Basis, CellDelta, CellDeltas, CellEntry, Content, DeltaHeader, ItemLimits, LossReason,
+    OperationError, Path, Presence, Settlement,
 };
 
 /// The delta of an operation while it is computed.
@@ -66,14 +66,23 @@ impl<'a> DeltaBuilder<'a> {
     pub(super) fn child(
         &mut self,
         of: &Target<'a>,
-        path: Path,
+        path: &Path,
+    ) -> Result<Target<'a>, OperationError> {
+        self.visit(of, of.field.child(path))
+    }
+
+    /// Returns `field`, which lies within the open container `of`, and counts it against the limits.
+    pub(super) fn visit(
+        &mut self,
+        of: &Target<'a>,
+        field: Field<'a>,
     ) -> Result<Target<'a>, OperationError> {
         self.check_size()?;
-        self.visited_bytes += path.bytes();
+        self.visited_bytes += field.path.bytes();
         if self.visited_bytes > self.limits.change_bytes_max {
             return Err(OperationError::TooLarge { bytes_max: self.limits.change_bytes_max });
         }
-        Ok(Target { field: of.field.child(path), seen: Arc::clone(&of.seen), is_new: of.is_new })
+        Ok(Target { field, seen: Arc::clone(&of.seen), is_new: of.is_new })
     }
 
     /// Returns the container at `target`, for writes beneath it. It creates none.
@@ -95,7 +104,7 @@ impl<'a> DeltaBuilder<'a> {
         let field = &target.field;
         let own = self.tree.hiding_deletions(&field.path).map(|deletion| deletion.dot);
         let deletions: Vec<_> = own.chain(field.above.iter().copied()).collect();
-        let beneath = self.tree.subtree(&field.path).filter(|(path, _)| **path != field.path);
+        let beneath = self.tree.subtree(&field.path).filter(|(path, _)| **path != *field.path);
         let mut lost = beneath.flat_map(|(_, cell)| cell.all()).filter(|it| !it.value.is_removal());
         // An earlier container has lost to another value. Its content must not return.
         if !target.is_new
@@ -111,14 +120,14 @@ impl<'a> DeltaBuilder<'a> {
     pub(super) fn write(&mut self, target: &Target<'a>, kind: FieldKind) {
         let field = &target.field;
         let version = self.basis.version.as_ref();
-        let replaced = field.entries().filter(|entry| {
+        let is_replaced = |entry: &CellEntry<FieldWrite>| {
             let is_ranked = kind.needs_deletion() && entry.value.kind.outranks(&kind);
             let is_shown = entry.is_in_effect() && field.shows(entry);
             let is_named =
                 entry.is_in_effect() && version.is_some_and(|it| it.contains(&entry.dot));
             if is_shown { !is_ranked } else { is_named }
-        });
-        let replaced: Vec<_> = replaced.map(|entry| entry.dot).collect();
+        };
+        let replaced = field.cell.map(|cell| cell.dots_of(&is_replaced)).unwrap_or_default();
         self.write_over(target, kind, replaced);
     }
 
@@ -142,8 +151,9 @@ impl<'a> DeltaBuilder<'a> {
             Entry::Occupied(entry) => entry.into_mut(),
         };
         self.delta_bytes -= touch.bytes();
-        touch.replaced.reserve_exact(replaced.len());
-        touch.replaced.extend(replaced);
+        let earlier = core::mem::replace(&mut touch.replaced, replaced);
+        touch.replaced.reserve_exact(earlier.len());
+        touch.replaced.extend(earlier);
         touch.replaced.sort_unstable();
         touch.replaced.dedup();
         touch.content = content;
@@ -215,11 +225,11 @@ impl<'a> DeltaBuilder<'a> {
             let container = target.field.path.step_to(&next).and_then(Step::container);
             let open = self.reopen(&target, container.ok_or(OperationError::NoSuchConflict)?)?;
             if target.field.entries().any(|entry| !entry.value.is_removal())
-                && let Some(touch) = self.touched.get_mut(&target.field.path)
+                && let Some(touch) = self.touched.get_mut(&*target.field.path)
             {
                 touch.replaced.clear();
             }
-            target = self.child(&open, next)?;
+            target = self.child(&open, &next)?;
         }
         if let FieldKind::Share { total, .. } = kind {
             self.write_over(&target, FieldKind::Share { total, by: total }, Vec::new());

@@ -6,6 +6,9 @@
 //! If each of several concurrent deletions was followed by a new container, they would hide one another and
 //! leave nothing. Only the latest deletion then counts. [Expiries](super::expiry) have a rule of their own.
 
+use core::ops::Deref;
+use core::slice;
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use tombolo_causality::Dot;
@@ -19,41 +22,74 @@ use crate::{CellEntry, Live, Path};
 #[derive(Clone)]
 pub(super) struct Field<'a> {
     pub(super) tree: &'a Tree,
-    pub(super) path: Path,
+    /// It is the tree's own if the cell exists, so that a walk builds no path.
+    pub(super) path: Cow<'a, Path>,
     pub(super) cell: Option<&'a Live<FieldWrite>>,
     pub(super) winner: Option<&'a CellEntry<FieldWrite>>,
     /// True if the field above is this cell's container.
     is_reachable: bool,
     /// The deletions above the field that a write must have seen.
-    pub(super) above: Arc<[Dot]>,
+    pub(super) above: Deletions,
     /// The same, with the deletions of the field itself.
-    pub(super) within: Arc<[Dot]>,
+    pub(super) within: Deletions,
     /// The document's expiries, of which a write must have seen one.
     pub(super) expiries: Option<&'a Live<FieldWrite>>,
+}
+
+/// The sorted dots of some tombstones. Most fields have none, and then share no reference count.
+#[derive(Clone, Default)]
+pub(super) struct Deletions(Option<Arc<[Dot]>>);
+
+impl Deref for Deletions {
+    type Target = [Dot];
+
+    fn deref(&self) -> &[Dot] {
+        self.0.as_deref().unwrap_or_default()
+    }
+}
+
+/// A path, and its cell if there is one.
+type Place<'a> = (Cow<'a, Path>, Option<&'a Live<FieldWrite>>);
+
+/// Returns the place of a cell that was `found`, or else the empty one at `path`.
+fn place<'a>(
+    found: Option<(&'a Path, &'a Live<FieldWrite>)>,
+    path: impl FnOnce() -> Path,
+) -> Place<'a> {
+    match found {
+        Some((path, cell)) => (Cow::Borrowed(path), Some(cell)),
+        None => (Cow::Owned(path()), None),
+    }
 }
 
 impl Tree {
     /// Returns the document itself.
     pub(super) fn top(&self) -> Field<'_> {
-        let path = Path::document();
-        Field::new(self, (self.cells.get(&path), path), true, &Arc::default(), self.expiries())
+        // Its cell sorts first, and holds no tombstone.
+        let found = self.cells.present().next().filter(|(path, _)| path.is_document());
+        let place = place(found, Path::document);
+        Field::new(self, place, true, &Deletions::default(), self.expiries())
     }
 
     /// Returns the cell at `path`.
     pub(super) fn field(&self, path: &Path) -> Field<'_> {
-        path.descent().fold(self.top(), |field, path| field.child(path))
+        let mut field = self.top();
+        if path.is_document() {
+            return field;
+        }
+        for open in path.open_ancestors() {
+            field = field.member_at(open);
+        }
+        field.child(path)
     }
 
     /// Returns the cell at `path` and all beneath it, in order, without the removed ones.
     pub(super) fn subtree<'a>(
         &'a self,
         path: &Path,
-    ) -> impl Iterator<Item = (&'a Path, &'a Live<FieldWrite>)> + use<'a> {
-        let first = path.clone();
-        let path = path.clone();
-        self.cells
-            .seek_present(move |other| *other < first)
-            .take_while(move |(other, _)| path.contains(other))
+    ) -> impl Iterator<Item = (&'a Path, &'a Live<FieldWrite>)> {
+        let cells = self.cells.seek_present(move |other| other < path);
+        cells.take_while(|(other, _)| path.contains(other))
     }
 
     /// Returns the removed cells at and beneath `path`, in order.
@@ -98,13 +134,16 @@ impl Tree {
         for path in self.hidden_within(path) {
             hidden.remove(path);
         }
-        let mut way = vec![self.field(path)];
+        let first = self.field(path);
+        let mut way: Vec<Field<'_>> = Vec::new();
         for (other, cell) in self.subtree(path).filter(|(other, _)| !other.is_deletions()) {
             if other != path {
                 way.truncate(way.iter().take_while(|it| it.path.contains(other)).count());
-                way.extend(way.last().map(|above| above.beneath(other.clone(), Some(cell))));
+                let above = way.last().unwrap_or(&first);
+                way.push(above.beneath((Cow::Borrowed(other), Some(cell))));
             }
-            if way.last().is_some_and(|field| cell.all().any(|entry| field.hides(entry))) {
+            let field = way.last().unwrap_or(&first);
+            if cell.all().any(|entry| field.hides(entry)) {
                 hidden.add(other.clone());
             }
         }
@@ -116,23 +155,30 @@ impl Tree {
 impl<'a> Field<'a> {
     fn new(
         tree: &'a Tree,
-        (cell, path): (Option<&'a Live<FieldWrite>>, Path),
+        (path, cell): Place<'a>,
         is_reachable: bool,
-        above: &Arc<[Dot]>,
+        above: &Deletions,
         expiries: Option<&'a Live<FieldWrite>>,
     ) -> Self {
-        let (above, within) = (Arc::clone(above), Arc::clone(above));
+        let within = above.clone();
+        let above = above.clone();
         let mut field =
             Self { tree, path, cell, winner: None, is_reachable, above, within, expiries };
-        if field.entries().any(|entry| entry.value.kind.needs_deletion()) {
+        if tree.cells.has_tombstones()
+            && field.entries().any(|entry| entry.value.kind.needs_deletion())
+        {
             let counted = field.counted_deletions();
             if !counted.is_empty() {
-                field.within = sorted(counted.into_iter().chain(field.above.iter().copied()));
+                let all = sorted(counted.into_iter().chain(field.above.iter().copied()));
+                field.within = Deletions(Some(all));
             }
         }
-        field.winner = field.visible().reduce(|winner, later| {
-            if winner.value.kind.outranks(&later.value.kind) { winner } else { later }
-        });
+        for entry in field.entries() {
+            let is_outranked = field.kind().is_some_and(|it| it.outranks(&entry.value.kind));
+            if entry.is_in_effect() && !field.hides(entry) && !is_outranked {
+                field.winner = Some(entry);
+            }
+        }
         field
     }
 
@@ -155,30 +201,55 @@ impl<'a> Field<'a> {
     }
 
     /// Returns the cell at `path`, which lies directly beneath this one.
-    pub(super) fn child(&self, path: Path) -> Self {
-        let cell = self.tree.cells.get(&path);
-        self.beneath(path, cell)
+    pub(super) fn child(&self, path: &Path) -> Self {
+        self.beneath(place(self.tree.cells.get_by(|other| other.cmp(path)), || path.clone()))
     }
 
-    fn beneath(&self, path: Path, cell: Option<&'a Live<FieldWrite>>) -> Self {
-        let container = self.path.step_to(&path).and_then(Step::container);
+    /// Returns the cell of the member `name`.
+    pub(super) fn member(&self, name: &str) -> Self {
+        self.member_at(&self.path.open_member(name))
+    }
+
+    /// Returns the cell of a member by the open text of its path.
+    fn member_at(&self, open: &str) -> Self {
+        let found = self.tree.cells.get_by(|other| other.cmp_open(open));
+        self.inside(place(found, || Path::closed(open)), Some(FieldKind::Object))
+    }
+
+    fn beneath(&self, place: Place<'a>) -> Self {
+        let container = self.path.step_to(&place.0).and_then(Step::container);
+        self.inside(place, container)
+    }
+
+    /// Returns a cell beneath this one, which only such a `container` has.
+    fn inside(&self, place: Place<'a>, container: Option<FieldKind>) -> Self {
         let is_reachable = container.is_some_and(|container| self.is(&container));
-        Self::new(self.tree, (cell, path), is_reachable, &self.within, self.expiries)
+        Self::new(self.tree, place, is_reachable, &self.within, self.expiries)
     }
 
     /// Returns the members, shares or elements that have a value, in order.
     pub(super) fn children(&self) -> impl Iterator<Item = Self> {
-        let cells = self.tree.subtree(&self.path);
+        self.children_except(|_| false).map(|(_, child)| child)
+    }
+
+    /// Works like [`Self::children`], but skips some by their paths, and adds the step to each.
+    pub(super) fn children_except(
+        &self,
+        mut is_skipped: impl FnMut(&Path) -> bool,
+    ) -> impl Iterator<Item = (Step<'a>, Self)> {
         let mut last: Option<&Path> = None;
-        let direct = cells.filter(move |(path, _)| {
-            let is_direct =
-                !last.is_some_and(|last| last.contains(path)) && self.path.step_to(path).is_some();
-            if is_direct {
-                last = Some(path);
+        self.tree.subtree(&self.path).filter_map(move |(path, cell)| {
+            if last.is_some_and(|last| last.contains(path)) {
+                return None;
             }
-            is_direct
-        });
-        direct.map(|(path, cell)| self.beneath(path.clone(), Some(cell))).filter(Self::exists)
+            let step = self.path.step_to(path)?;
+            last = Some(path);
+            if is_skipped(path) {
+                return None;
+            }
+            let child = self.inside((Cow::Borrowed(path), Some(cell)), step.container());
+            child.exists().then_some((step, child))
+        })
     }
 
     /// Returns the kind of the winning write.
@@ -195,8 +266,8 @@ impl<'a> Field<'a> {
     }
 
     /// Returns all writes of the cell, earliest first.
-    pub(super) fn entries(&self) -> impl Iterator<Item = &'a CellEntry<FieldWrite>> + use<'a> {
-        self.cell.into_iter().flat_map(Live::all)
+    pub(super) fn entries(&self) -> slice::Iter<'a, CellEntry<FieldWrite>> {
+        self.cell.map(Live::all).unwrap_or_default()
     }
 
     /// Returns the writes that are in effect and not hidden, earliest first.

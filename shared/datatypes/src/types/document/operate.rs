@@ -8,7 +8,7 @@ use super::edit::{Edits, FieldEdit};
 use super::field::Field;
 use super::{DocumentDelta, FieldKind, NEUTRAL, Step};
 use crate::fields::FieldType;
-use crate::json::{members, string};
+use crate::json::members;
 use crate::types::counter::{parse_integer, stays_in_range};
 use crate::types::set::scalars;
 use crate::{DataType, Element, JsonText, Operation, OperationError, Path, VisibleValue};
@@ -78,21 +78,22 @@ impl<'a> DeltaBuilder<'a> {
         let kind = match (field_type, members) {
             (None, Some(members)) => {
                 let object = self.open(target, FieldKind::Object);
-                let mut listed = BTreeSet::new();
+                let mut listed = Vec::new();
                 for (name, value) in members {
-                    let member = self.child(&object, field.path.member(&name))?;
+                    let member = self.visit(&object, field.member(&name))?;
                     let declared = declared.member(&name);
                     // Otherwise two regions that save other fields would both convert this one, and double it.
                     if !declared.repeats_plain(&member.field, value) {
                         self.put(&member, &declared, value)?;
                     }
                     if member.field.exists() {
-                        listed.insert(name);
+                        listed.push(member.field.path);
                     }
                 }
-                return self.unset_children(&object, |step| {
-                    matches!(step, Step::Member(name) if string(name).is_some_and(|it| listed.contains(&it)))
-                });
+                listed.sort_unstable();
+                let is_listed =
+                    |path: &Path| listed.binary_search_by(|it| (**it).cmp(path)).is_ok();
+                return self.unset_children(&object, &is_listed);
             }
             (Some(FieldType::Counter), _) => {
                 let to = parse_integer("put", value)
@@ -107,7 +108,10 @@ impl<'a> DeltaBuilder<'a> {
             }
             (Some(FieldType::Max), _) => FieldKind::Max(text()),
             (Some(FieldType::Min), _) => FieldKind::Min(text()),
-            (None | Some(FieldType::Register), _) => FieldKind::Value(text()),
+            (None | Some(FieldType::Register), _) => match field.kind() {
+                Some(FieldKind::Value(held)) if held.as_str() == value => return Ok(()),
+                _ => FieldKind::Value(text()),
+            },
         };
         if !field.is(&kind) {
             self.write(target, kind);
@@ -144,7 +148,7 @@ impl<'a> DeltaBuilder<'a> {
             (FieldEdit::Elements { added, removed }, Some(FieldType::Set)) => {
                 let set = open(FieldKind::Set);
                 for element in removed.iter().flat_map(|it| field.spellings(it)) {
-                    let element = self.child(&set, element)?;
+                    let element = self.child(&set, &element)?;
                     self.unset(&element)?;
                 }
                 added.iter().try_for_each(|element| self.add(&set, element))
@@ -156,7 +160,7 @@ impl<'a> DeltaBuilder<'a> {
             (FieldEdit::Members(members), None) => {
                 let object = open(FieldKind::Object);
                 members.expand()?.into_iter().try_for_each(|(name, edit)| {
-                    let member = self.child(&object, field.path.member(&name))?;
+                    let member = self.visit(&object, field.member(&name))?;
                     self.edit(&member, &declared.member(&name), edit)
                 })
             }
@@ -172,8 +176,9 @@ impl<'a> DeltaBuilder<'a> {
                     self.delete(&field.path)?;
                 }
                 let before = field.value().map(VisibleValue::to_json);
-                let after =
-                    edit.apply_to(before.as_ref().map(JsonText::as_str), &|| field.path.clone())?;
+                let after = edit.apply_to(before.as_ref().map(JsonText::as_str), &|| {
+                    Path::clone(&field.path)
+                })?;
                 after.map_or(Ok(()), |after| self.put(target, declared, &after))
             }
         }
@@ -193,11 +198,9 @@ impl<'a> DeltaBuilder<'a> {
     }
 
     /// Removes the members or elements of an open container, except those that `stay`.
-    fn unset_children(&mut self, open: &Target<'a>, stays: impl Fn(Step<'_>) -> bool) -> Drafted {
-        let path = &open.field.path;
-        for child in open.field.children().filter(|it| !path.step_to(&it.path).is_some_and(&stays))
-        {
-            let child = self.child(open, child.path)?;
+    fn unset_children(&mut self, open: &Target<'a>, stays: &dyn Fn(&Path) -> bool) -> Drafted {
+        for (_, child) in open.field.children_except(stays) {
+            let child = self.visit(open, child)?;
             self.unset(&child)?;
         }
         Ok(())
@@ -208,7 +211,7 @@ impl<'a> DeltaBuilder<'a> {
             return Err(OperationError::FieldOverflow { pointer: named(&target.field.path) });
         }
         let counter = self.open(target, FieldKind::Counter);
-        let shares = self.child(&counter, counter.field.path.shares())?;
+        let shares = self.child(&counter, &counter.field.path.shares())?;
         let own = shares.field.visible().filter(|it| it.dot.replica == self.author).last();
         let total = own.map_or(0, |own| own.value.kind.total()).saturating_add(by);
         let replaced = own.map(|own| own.dot).into_iter().collect();
@@ -221,8 +224,9 @@ impl<'a> DeltaBuilder<'a> {
         for element in listed.iter().filter(|it| target.field.spellings(it).is_empty()) {
             self.add(&set, element)?;
         }
-        self.unset_children(&set, |step| {
-            matches!(step, Step::Element(it) if Element::from_checked(it).find_same(listed).is_some())
+        self.unset_children(&set, &|path| {
+            let Some(Step::Element(element)) = set.field.path.step_to(path) else { return false };
+            Element::from_checked(element).find_same(listed).is_some()
         })
     }
 
@@ -230,7 +234,7 @@ impl<'a> DeltaBuilder<'a> {
     fn add(&mut self, set: &Target<'a>, element: &Element) -> Drafted {
         let known = set.field.spellings(element).into_iter().next();
         let target =
-            self.child(set, known.unwrap_or_else(|| set.field.path.element(element.text())))?;
+            self.child(set, &known.unwrap_or_else(|| set.field.path.element(element.text())))?;
         let text = target.field.kind().and_then(FieldKind::text).unwrap_or(element.text());
         self.write(&target, FieldKind::Element(text.clone()));
         Ok(())
@@ -249,7 +253,7 @@ impl Field<'_> {
             element.is_same(&Element::from_checked(other))
         };
         let same = self.tree.cells.around(&path, is_same).map(|(path, _)| path.clone());
-        same.filter(|path| self.child(path.clone()).exists()).collect()
+        same.filter(|path| self.child(path).exists()).collect()
     }
 }
 

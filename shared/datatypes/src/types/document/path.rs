@@ -13,7 +13,7 @@
 use core::cmp::Ordering;
 
 use super::FieldKind;
-use crate::json::{compare, escaped, parts, string};
+use crate::json::{compare, escaped, parts, push_escaped, string};
 use crate::{JsonText, Path};
 
 /// One step of a document's path.
@@ -31,11 +31,12 @@ pub enum Step<'a> {
 
 impl<'a> Step<'a> {
     fn parse(text: &'a str) -> Option<Self> {
-        match text {
-            "0" | "1" => Some(Self::Shares),
-            "null" => Some(Self::Deletions),
-            _ if text.starts_with('"') => Some(Self::Member(text)),
-            _ => text.strip_prefix('[')?.strip_suffix(']').map(Self::Element),
+        match text.as_bytes() {
+            [b'"', ..] => Some(Self::Member(text)),
+            [b'0' | b'1'] => Some(Self::Shares),
+            [b'[', .., b']'] => Some(Self::Element(&text[1..text.len() - 1])),
+            b"null" => Some(Self::Deletions),
+            _ => None,
         }
     }
 
@@ -53,16 +54,23 @@ impl<'a> Step<'a> {
 impl Path {
     /// Validates a peer's path of a document's cell, which must be canonical.
     pub fn parse_field(text: &str) -> Option<Self> {
-        let path = Self(JsonText::parse(text.as_bytes()).ok()?);
-        let is_canonical = |text: &str| {
-            JsonText::parse(text.as_bytes()).is_ok_and(|it| it.canonical_scalar() == Some(it))
+        let path = Self(JsonText::parse_str(text).ok()?);
+        let is_canonical_name = |name: &str| {
+            !name.contains('\\') || string(name).is_some_and(|it| escaped(&it) == name)
         };
-        let count = path.steps().count();
-        let is_valid = path.steps().zip(1..).all(|(step, nth)| match Step::parse(step) {
-            Some(Step::Member(name)) => is_canonical(name) && nth <= JsonText::DEPTH_MAX,
-            Some(Step::Element(element)) => is_canonical(element) && nth == count,
-            Some(Step::Shares | Step::Deletions) => nth == count,
-            None => false,
+        let is_canonical_element = |text: &str| {
+            JsonText::parse_str(text).is_ok_and(|it| it.canonical_scalar() == Some(it))
+        };
+        let mut may_go_on = true;
+        let is_valid = path.steps().zip(1..).all(|(step, nth)| {
+            let step = Step::parse(step).filter(|_| may_go_on);
+            may_go_on = matches!(step, Some(Step::Member(_)));
+            match step {
+                Some(Step::Member(name)) => is_canonical_name(name) && nth <= JsonText::DEPTH_MAX,
+                Some(Step::Element(element)) => is_canonical_element(element),
+                Some(Step::Shares | Step::Deletions) => true,
+                None => false,
+            }
         });
         (is_valid && path.is_field() && path.0.as_str() == text).then_some(path)
     }
@@ -102,8 +110,28 @@ impl Path {
         Self::from_checked("[]")
     }
 
+    pub(super) fn is_document(&self) -> bool {
+        self.0.as_str() == "[]"
+    }
+
     pub(super) fn member(&self, name: &str) -> Self {
-        self.then(&escaped(name))
+        Self::closed(&self.open_member(name))
+    }
+
+    /// Returns the [open](Self::open) text of a member's path.
+    pub(super) fn open_member(&self, name: &str) -> String {
+        let mut text = String::with_capacity(self.open().len() + name.len() + r#","""#.len());
+        text.push_str(self.open());
+        if !self.is_document() {
+            text.push(',');
+        }
+        push_escaped(&mut text, name);
+        text
+    }
+
+    /// Returns the path with this [open](Self::open) text.
+    pub(super) fn closed(open: &str) -> Self {
+        Self::from_checked(&[open, "]"].concat())
     }
 
     pub(super) fn shares(&self) -> Self {
@@ -134,7 +162,7 @@ impl Path {
 
     pub(super) fn parent(&self) -> Option<Self> {
         let before = self.open().strip_suffix(self.steps().last()?)?;
-        Some(Self::from_checked(&[before.strip_suffix(',').unwrap_or(before), "]"].concat()))
+        Some(Self::closed(before.strip_suffix(',').unwrap_or(before)))
     }
 
     /// Returns the paths from the document's first step to this one.
@@ -142,6 +170,16 @@ impl Path {
         self.steps().scan(Self::document(), |path, step| {
             *path = path.then(step);
             Some(path.clone())
+        })
+    }
+
+    /// Returns the [open](Self::open) texts of the members above this path, from the top.
+    pub(super) fn open_ancestors(&self) -> impl Iterator<Item = &str> {
+        let open = self.open();
+        let mut end = 0;
+        self.steps().map_while(move |step| {
+            end += 1 + step.len();
+            open.get(..end).filter(|_| end < open.len())
         })
     }
 
@@ -153,7 +191,7 @@ impl Path {
     /// Returns the step from this path to `child`, if it takes exactly one.
     pub(super) fn step_to<'a>(&self, child: &'a Self) -> Option<Step<'a>> {
         let rest = child.open().strip_prefix(self.open())?;
-        let rest = rest.strip_prefix(',').unwrap_or(rest);
+        let rest = if self.is_document() { rest } else { rest.get(1..)? };
         Step::parse(parts(rest).next().filter(|step| step.len() == rest.len())?)
     }
 
@@ -161,12 +199,24 @@ impl Path {
     pub(crate) fn cmp_fields(&self, other: &Self) -> Ordering {
         if self.is_element()
             && other.is_element()
-            && let Some((set, element)) = self.split_element()
-            && let Some(rest) = other.open().strip_prefix(set)
+            && let Some(order) = self.cmp_within_set(other)
         {
-            return compare(element, without_last(rest));
+            return order;
         }
-        self.open().cmp(other.open())
+        self.cmp_open(other.open())
+    }
+
+    /// Compares it with the path that has this [open](Self::open) text, unless both are elements.
+    #[inline]
+    pub(super) fn cmp_open(&self, open: &str) -> Ordering {
+        self.open().cmp(open)
+    }
+
+    /// Compares two elements, if they belong to one set.
+    #[inline(never)]
+    fn cmp_within_set(&self, other: &Self) -> Option<Ordering> {
+        let (set, element) = self.split_element()?;
+        Some(compare(element, without_last(other.open().strip_prefix(set)?)))
     }
 
     fn is_element(&self) -> bool {
@@ -181,7 +231,7 @@ impl Path {
     }
 
     fn steps(&self) -> impl Iterator<Item = &str> {
-        parts(self.0.as_str().strip_prefix('[').unwrap_or_default())
+        parts(if self.is_field() { &self.0.as_str()[1..] } else { "" })
     }
 
     /// Returns the text without its closing bracket, with which all paths beneath begin.
@@ -190,7 +240,7 @@ impl Path {
     }
 
     pub(super) fn then(&self, step: &str) -> Self {
-        let comma = if self.open().len() > 1 { "," } else { "" };
+        let comma = if self.is_document() { "" } else { "," };
         Self::from_checked(&[self.open(), comma, step, "]"].concat())
     }
 }
@@ -228,6 +278,15 @@ mod tests {
                 assert_eq!(one.cmp(other), at.cmp(&other_at), "{one:?} {other:?}");
             }
         }
+    }
+
+    #[test]
+    fn the_ancestors_of_a_path_are_the_members_above_it() {
+        let path = Path::document().member("a,\"").member("").element(&JsonText::from(1));
+        let ancestors: Vec<_> = path.open_ancestors().collect();
+        assert_eq!(ancestors, [r#"["a,\"""#, r#"["a,\"","""#]);
+        assert_eq!(Path::document().member("a").open_ancestors().count(), 0);
+        assert_eq!(Path::document().open_ancestors().count(), 0);
     }
 
     #[test]

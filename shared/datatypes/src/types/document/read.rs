@@ -38,7 +38,7 @@ impl VisibleField<'_> {
         }
         let mut out = String::from("{");
         for name in names {
-            let member = object.child(self.path.then(name));
+            let member = object.child(&self.path.then(name));
             if member.exists() {
                 out.extend([if out.len() > 1 { "," } else { "" }, name, ":"]);
                 member.render(&mut out, usize::MAX)?;
@@ -75,7 +75,7 @@ impl<'a> Field<'a> {
         while self.is(&FieldKind::Object)
             && let Some(name) = names.next()
         {
-            self = self.child(self.path.member(&name));
+            self = self.member(&name);
         }
         self
     }
@@ -86,7 +86,7 @@ impl<'a> Field<'a> {
         if *kind == FieldKind::Counter {
             Some(VisibleValue::of_sum(self.sum()))
         } else if kind.is_container() {
-            let (path, _) = self.tree.subtree(&self.path).next()?;
+            let Cow::Borrowed(path) = self.path else { return None };
             Some(VisibleValue::Field(VisibleField { tree: self.tree, path }))
         } else {
             kind.value()
@@ -103,8 +103,8 @@ impl<'a> Field<'a> {
         let mut separator = "";
         if self.is(&FieldKind::Object) {
             out.push('{');
-            for child in self.children() {
-                if let Some(Step::Member(name)) = self.path.step_to(&child.path) {
+            for (step, child) in self.children_except(|_| false) {
+                if let Step::Member(name) = step {
                     out.extend([separator, name, ":"]);
                 }
                 child.render(out, bytes_max)?;
