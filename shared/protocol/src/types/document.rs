@@ -8,7 +8,7 @@ use tombolo_datatypes::{
 };
 
 use super::{Format, RowOrigin};
-use crate::envelope::{append, decode_exact, take};
+use crate::envelope::{append, collect_exact, decode_exact, take};
 use crate::live::{decode_live, encode_live};
 use crate::page::{DecodedLeaf, LeafFormat, PAGE};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
@@ -67,12 +67,11 @@ impl Format for DocumentState {
         replicas: &mut ReplicaTable,
     ) -> Result<Vec<u8>, EncodeError> {
         let touched = delta.touched.iter().map(|(path, touch)| {
-            let replaced = touch.replaced.iter().map(|dot| replicas.dot(*dot));
-            let replaced = replaced.collect::<Result<_, _>>()?;
+            let replaced = collect_exact(touch.replaced.iter().map(|dot| replicas.dot(*dot)))?;
             let write = touch.content.as_ref().map(|write| encode_write(path, write, replicas));
             Ok((path.text().as_str(), replaced, write.transpose()?))
         });
-        let touched = touched.collect::<Result<_, EncodeError>>()?;
+        let touched = collect_exact::<_, EncodeError>(touched)?;
         append(DELTA, Vec::new(), &DocumentDeltaV1 { touched, exists: delta.exists })
     }
 
@@ -88,7 +87,7 @@ impl Format for DocumentState {
                 CellDelta { replaced: replicas.dots(&replaced)?, content: content.transpose()? };
             Ok((path, touch))
         });
-        let touched: Vec<_> = touched.collect::<Result<_, DecodeError>>()?;
+        let touched = collect_exact::<_, DecodeError>(touched)?;
         ascending(CELLS, touched.iter().map(|(path, _)| path))?;
         Ok(DocumentDelta { touched: touched.into_iter().collect_few(), exists })
     }
@@ -123,7 +122,7 @@ impl Format for DocumentState {
                 decode_live(cell, replicas, |write| decode_write(&path, &write, replicas, source))?;
             Ok((path, cell))
         });
-        let cells: Vec<_> = cells.collect::<Result<_, DecodeError>>()?;
+        let cells = collect_exact::<_, DecodeError>(cells)?;
         require(CELLS, cells.iter().all(|(path, _)| path.is_field()))?;
         ascending(CELLS, cells.iter().map(|(path, _)| path))?;
         Ok(Self::from_parts(cells.into_iter().collect(), decode_live(row.live, replicas, Ok)?))
@@ -154,7 +153,7 @@ fn encode_write<'a>(
         FieldKind::Element(_) => KindV1::Element,
         FieldKind::Expiry => KindV1::Expiry,
     };
-    Ok((kind, seen.iter().map(|dot| replicas.dot(*dot)).collect::<Result<_, _>>()?))
+    Ok((kind, collect_exact(seen.iter().map(|dot| replicas.dot(*dot)))?))
 }
 
 fn decode_write(
