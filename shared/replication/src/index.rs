@@ -114,6 +114,40 @@ impl Index {
                 .into_iter()
                 .collect();
         }
+        if let VisibleItem::Value(value, _) = self.resolver.resolver().visible(state)
+            && let Some(entries) = self.entries_without_arrays(key, value)
+        {
+            return entries;
+        }
+        self.combined_entries(key, state)
+    }
+
+    /// Returns the entry of `value`, if it has one. It returns `None` if a field is an array or lies under a `*`.
+    ///
+    /// Nearly all writes are such, and listing combinations would take them several times as long.
+    fn entries_without_arrays(
+        &self,
+        key: &[u8],
+        value: VisibleValue<'_>,
+    ) -> Option<Vec<Box<[u8]>>> {
+        let mut entry = Vec::with_capacity(ENTRY_OVERHEAD_BYTES + key.len());
+        for field in &self.fields {
+            let [pointer] = field.as_slice() else { return None };
+            match value.at_most(pointer, 1) {
+                Some(found) if matches!(found.as_str().as_bytes(), [b'[', ..]) => return None,
+                Some(found) => found.push_sort_key(&mut entry),
+                None if entry.is_empty() => return Some(Vec::new()),
+                None => entry.push(MISSING),
+            }
+        }
+        entry.truncate(VALUES_BYTES_MAX);
+        entry.push(SEPARATOR);
+        entry.extend_from_slice(key);
+        Some(vec![entry.as_slice().into()])
+    }
+
+    /// Returns an entry for each combination of the fields' elements.
+    fn combined_entries(&self, key: &[u8], state: &ItemState) -> Vec<Box<[u8]>> {
         // A container with more elements gives the same entry.
         let values = self.read(state, ITEM_ENTRIES_MAX + 1);
         if has_too_many(&values, key) {

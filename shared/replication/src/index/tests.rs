@@ -204,3 +204,21 @@ fn only_different_elements_count_towards_the_limit_and_all_are_found_beyond_it()
         assert_eq!(find([0, 1]), None);
     }
 }
+
+#[test]
+fn a_value_without_arrays_has_the_entry_of_its_only_combination() {
+    let long = format!("\"{}\"", "x".repeat(2 * VALUES_BYTES_MAX));
+    let fields = ["", "null", "-1.50", r#""a\u0062""#, r#"{"c":[1]}"#, "[]", "[2,1]", &long];
+    let key = vec![b'k'; Key::BYTES_MAX];
+    for a in fields {
+        for b in fields {
+            let members = [("a", a), ("b", b)].into_iter().filter(|(_, value)| !value.is_empty());
+            let members: Vec<_> = members.map(|(name, it)| format!("\"{name}\":{it}")).collect();
+            let text = format!("{{{}}}", members.join(","));
+            let short = index().entries_without_arrays(&key, VisibleValue::Json(&json(&text)));
+            let has_array = a.starts_with('[') || !a.is_empty() && b.starts_with('[');
+            let combined = index().combined_entries(&key, &siblings(&[&text]));
+            assert_eq!(short, (!has_array).then_some(combined), "{text}");
+        }
+    }
+}
