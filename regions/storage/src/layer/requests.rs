@@ -1,13 +1,16 @@
 //! A layer holds the idempotency records of its changes, until they move to the state's ledger.
 
 use core::ops::Bound;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
+use smallvec::SmallVec;
 use tombolo_causality::{Dot, HybridTimestamp};
 use tombolo_datatypes::WriteId;
 use tombolo_replication::idempotency::{IdempotencyKeyHash, LedgerRecord, LedgerUse};
 use tombolo_replication::state_transfer::RecordPosition;
+
+use crate::keys::hasher::KeyHasher;
 
 /// An idempotency record in a layer.
 #[derive(Clone, Debug)]
@@ -21,7 +24,8 @@ pub(crate) struct RecentRecord {
 #[derive(Debug, Default)]
 pub(crate) struct RecentRequests {
     by_position: BTreeMap<RecordPosition, RecentRecord>,
-    by_key: BTreeSet<(IdempotencyKeyHash, HybridTimestamp)>,
+    /// The ascending stamps of each key's records. Nearly every key has one.
+    by_key: HashMap<IdempotencyKeyHash, SmallVec<[HybridTimestamp; 1]>, KeyHasher>,
     /// The records that another region's record with the same key and stamp has replaced.
     displaced: BTreeMap<IdempotencyKeyHash, Vec<Arc<LedgerRecord>>>,
     /// The changes that a failover has undone. Their records may be in this layer or below it.
@@ -39,7 +43,10 @@ impl RecentRequests {
         self.used = self.used + LedgerUse::of(&recent.record);
         // A region that missed a forgotten failover undoes a committed write too, and a peer brings it back.
         self.undone.remove(&(recent.record.stamp, recent.record.dot));
-        self.by_key.insert((position.key, position.stamp));
+        let stamps = self.by_key.entry(position.key).or_default();
+        if let Err(at) = stamps.binary_search(&position.stamp) {
+            stamps.insert(at, position.stamp);
+        }
         if let Some(replaced) = self.by_position.insert(position, recent) {
             self.used = self.used - LedgerUse::of(&replaced.record);
             self.displaced.entry(position.key).or_default().push(replaced.record);
@@ -68,8 +75,7 @@ impl RecentRequests {
         &self,
         key: IdempotencyKeyHash,
     ) -> impl Iterator<Item = &Arc<LedgerRecord>> {
-        let from_key = self.by_key.range((key, HybridTimestamp::ZERO)..);
-        let stamps = from_key.take_while(move |(other, _)| *other == key).map(|(_, stamp)| *stamp);
+        let stamps = self.by_key.get(&key).map_or(&[][..], SmallVec::as_slice).iter().copied();
         let found =
             stamps.filter_map(move |stamp| self.by_position.get(&RecordPosition { stamp, key }));
         found.map(|recent| &recent.record)

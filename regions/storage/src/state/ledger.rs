@@ -9,8 +9,7 @@ mod summary;
 mod update;
 
 use std::collections::BTreeMap;
-use std::hash::RandomState;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use lru::LruCache;
 use tombolo_causality::HybridTimestamp;
@@ -21,6 +20,7 @@ pub(crate) use self::summary::{SUMMARY_KEY, Summary};
 pub(crate) use self::update::{LedgerEdit, index_records, update};
 use super::StateSource;
 use crate::StorageError;
+use crate::keys::hasher::KeyHasher;
 
 /// The most keys whose stamps a snapshot remembers. They must last from a prefetch to the leader's decision.
 const REMEMBERED_KEYS_MAX: usize = 16_384;
@@ -33,13 +33,15 @@ type Stamps = Vec<HybridTimestamp>;
 pub(crate) struct StoredLedger {
     /// The summary, unless the ledger has never been written.
     summary: Option<Summary>,
-    remembered: Mutex<LruCache<IdempotencyKeyHash, Stamps, RandomState>>,
+    /// The number of the index's levels that a lookup must read, once it is known.
+    depth: OnceLock<usize>,
+    remembered: Mutex<LruCache<IdempotencyKeyHash, Stamps, KeyHasher>>,
 }
 
 impl StoredLedger {
     pub(crate) fn new(summary: Option<Summary>) -> Self {
-        let remembered = Mutex::new(LruCache::unbounded_with_hasher(RandomState::new()));
-        Self { summary, remembered }
+        let remembered = Mutex::new(LruCache::unbounded_with_hasher(KeyHasher::default()));
+        Self { summary, depth: OnceLock::new(), remembered }
     }
 
     /// Reads the row at [`SUMMARY_KEY`], if there is one.
@@ -61,7 +63,7 @@ impl StoredLedger {
         self.summary().used.records == 0 || self.remembered().contains(&key)
     }
 
-    fn remembered(&self) -> MutexGuard<'_, LruCache<IdempotencyKeyHash, Stamps, RandomState>> {
+    fn remembered(&self) -> MutexGuard<'_, LruCache<IdempotencyKeyHash, Stamps, KeyHasher>> {
         self.remembered.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,7 +1,7 @@
 //! The index finds the stamps of a key's records. It is a buffer tree over the bits of the key, which is a hash.
 //!
 //! A plain tree would rewrite a page for each new key. Here new entries join the buckets of the top level, and a full
-//! bucket moves its entries to its 16 children, which share a few pages. A lookup reads one bucket of each level
+//! bucket moves its entries to its 16 children, which share a few pages. A lookup reads one bucket of each level in use
 //! ("LSM-trie", Wu et al., 2015).
 //!
 //! Nothing removes an entry when its record expires. It is dropped with the next write of its bucket.
@@ -14,7 +14,8 @@ use tombolo_replication::idempotency::IdempotencyKeyHash;
 use super::Stamps;
 use super::update::{LedgerEdit, NewRecord, Sink};
 use crate::StorageError;
-use crate::state::StateSource;
+use crate::keys::byte_range::ByteRange;
+use crate::state::{EngineSnapshot, StateSource};
 
 const PREFIX: u8 = b'b';
 
@@ -77,15 +78,36 @@ fn entries(row: &[u8]) -> Result<&[IndexEntry], StorageError> {
     Ok(entries)
 }
 
+/// Returns the number of levels down to the last that has a bucket.
+fn depth(snapshot: &dyn StateSource) -> Result<usize, StorageError> {
+    // A database reads all levels in one query.
+    if matches!(snapshot.engine(), EngineSnapshot::Database(_)) {
+        return Ok(LEVEL_BITS.len());
+    }
+    let known = &snapshot.ledger().depth;
+    if let Some(depth) = known.get() {
+        return Ok(*depth);
+    }
+    let mut depth = 0;
+    for (level, bits) in (1..).zip(LEVEL_BITS) {
+        let mut buckets = snapshot.ledger_range(&ByteRange::with_prefix(&[PREFIX, bits]))?;
+        if buckets.next().transpose()?.is_some() {
+            depth = level;
+        }
+    }
+    Ok(*known.get_or_init(|| depth))
+}
+
 /// Returns the stamps at which `keys` may have records. Keys without any are left out.
 pub(super) fn stamps(
     snapshot: &dyn StateSource,
     keys: &[IdempotencyKeyHash],
 ) -> Result<BTreeMap<IdempotencyKeyHash, Stamps>, StorageError> {
-    let mut wanted: Vec<_> = keys
-        .iter()
-        .flat_map(|key| LEVEL_BITS.map(|bits| (bucket_key(&key.0, bits), *key)))
-        .collect();
+    let levels = &LEVEL_BITS[..depth(snapshot)?];
+    let mut wanted = Vec::with_capacity(levels.len() * keys.len());
+    for bits in levels {
+        wanted.extend(keys.iter().map(|key| (bucket_key(&key.0, *bits), *key)));
+    }
     wanted.sort_unstable();
     let mut buckets: Vec<_> = wanted.iter().map(|(bucket, _)| &bucket[..]).collect();
     buckets.dedup();
