@@ -11,23 +11,25 @@ mod hints;
 mod items;
 mod notes;
 mod requests;
+mod shared_set;
 pub(crate) mod versions;
 
 use core::ops::Bound;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crossbeam_skiplist::SkipSet;
 use tombolo_datatypes::{Footprint, ItemState};
 
 use tombolo_replication::ItemKey;
 use tombolo_replication::idempotency::{LedgerLimits, LedgerRecord, LedgerUse};
-use tombolo_replication::index::IndexId;
+use tombolo_replication::index::{Direction, IndexId};
 use tombolo_replication::tentative::VoidWrite;
 
+pub(crate) use self::hints::Hint;
 use self::items::Items;
 use self::notes::LayerNotes;
 use self::requests::{RecentRecord, RecentRequests};
+use self::shared_set::SharedSet;
 use self::versions::Versions;
 use crate::keys::byte_range::ByteRange;
 use crate::keys::filter::{Filter, KeyHash};
@@ -39,13 +41,13 @@ pub(crate) struct Layer {
     /// The keys of `items`.
     filter: Filter,
     /// The keys of items that were contested in any version, even if they no longer are.
-    contested: SkipSet<Box<[u8]>>,
+    contested: SharedSet<Box<[u8]>>,
     /// The items that were large enough in any version to be listed among the largest.
-    listed: SkipSet<ItemKey>,
-    /// The index entries of the items, each after its index's id.
-    hints: SkipSet<Box<[u8]>>,
+    listed: SharedSet<ItemKey>,
+    /// The index entries of the items.
+    hints: SharedSet<Hint>,
     /// The indexes that lack entries until this layer is materialized.
-    unbuilt: SkipSet<IndexId>,
+    unbuilt: SharedSet<IndexId>,
     /// The inverted earliest deadline of any version, so that the default stands for none.
     inverted_deadline: AtomicU64,
     requests: Mutex<RecentRequests>,
@@ -125,20 +127,17 @@ impl Layer {
         if let Some(deadline_ms) = state.collectable_at() {
             self.inverted_deadline.fetch_max(!deadline_ms, Ordering::Relaxed);
         }
-        if state.is_contested() && !self.contested.contains(key) {
+        if state.is_contested() && self.contested.insert(key.into()) {
             self.add_weight(KEY_BYTES + key.len());
-            self.contested.insert(key.into());
         }
     }
 
     pub(crate) fn add_listed(&self, item: &ItemKey) {
-        if !self.listed.contains(item) {
-            self.listed.insert(item.clone());
-        }
+        self.listed.insert(item.clone());
     }
 
-    pub(crate) fn listed_items(&self) -> impl Iterator<Item = ItemKey> {
-        self.listed.iter().map(|entry| entry.value().clone())
+    pub(crate) fn listed_items(&self) -> Vec<ItemKey> {
+        self.listed.to_vec()
     }
 
     pub(crate) fn add_request(&self, commit: u64, record: LedgerRecord, limits: LedgerLimits) {
@@ -169,9 +168,10 @@ impl Layer {
     ) -> impl Iterator<Item = Box<[u8]>> {
         let mut last = from;
         core::iter::from_fn(move || {
-            let entry = self.contested.lower_bound(last.as_ref())?;
-            last = Bound::Excluded(entry.value().clone());
-            Some(entry.value().clone())
+            let key =
+                self.contested.first((last.as_ref(), Bound::Unbounded), Direction::Ascending)?;
+            last = Bound::Excluded(key.clone());
+            Some(key)
         })
     }
 
@@ -275,7 +275,6 @@ impl StateWeight {
 mod tests {
     use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId};
     use tombolo_datatypes::{DataType, Delta, JsonText, RegisterDelta};
-    use tombolo_replication::index::Direction;
 
     use super::*;
     use crate::KeyRange;

@@ -2,23 +2,33 @@
 
 use std::sync::Arc;
 
+use smallvec::SmallVec;
 use tombolo_replication::index::IndexId;
 
 use super::{KEY_BYTES, Layer};
 use crate::keys::byte_range::ByteRange;
 
+/// An index's id, and then one of its entries. Most fit inline, so comparisons follow no pointer.
+pub(crate) type Hint = SmallVec<[u8; 64]>;
+
 impl Layer {
-    pub(crate) fn add_hint(&self, index: IndexId, entry: &[u8]) {
-        let hint = [&index.0, entry].concat().into_boxed_slice();
-        if !self.hints.contains(&hint) {
-            self.add_weight(KEY_BYTES + entry.len());
-            self.hints.insert(hint);
+    pub(crate) fn hint(index: IndexId, entry: &[u8]) -> Hint {
+        let mut hint = Hint::with_capacity(index.0.len() + entry.len());
+        hint.extend_from_slice(&index.0);
+        hint.extend_from_slice(entry);
+        hint
+    }
+
+    pub(crate) fn add_hint(&self, hint: Hint) {
+        let bytes = weight(&hint);
+        if self.hints.insert(hint) {
+            self.add_weight(bytes);
         }
     }
 
-    pub(crate) fn remove_hint(&self, index: IndexId, entry: &[u8]) {
-        if self.hints.remove(&[&index.0, entry].concat()[..]).is_some() {
-            self.remove_weight(KEY_BYTES + entry.len());
+    pub(crate) fn remove_hint(&self, hint: &Hint) {
+        if self.hints.remove(hint) {
+            self.remove_weight(weight(hint));
         }
     }
 
@@ -30,9 +40,9 @@ impl Layer {
     ) -> impl Iterator<Item = Box<[u8]>> + use<> {
         let mut rest = range.under(&index.0);
         core::iter::from_fn(move || {
-            let hint = rest.order(self.hints.range::<[u8], _>(rest.bounds())).next()?;
-            rest.pass(hint.value());
-            Some(hint.value()[index.0.len()..].into())
+            let hint = self.hints.first(rest.bounds(), rest.direction())?;
+            rest.pass(&hint);
+            Some(hint[index.0.len()..].into())
         })
     }
 
@@ -45,4 +55,8 @@ impl Layer {
     pub(crate) fn is_unbuilt(&self, index: IndexId) -> bool {
         self.unbuilt.contains(&index)
     }
+}
+
+fn weight(hint: &Hint) -> usize {
+    KEY_BYTES + hint.len() - size_of::<IndexId>()
 }

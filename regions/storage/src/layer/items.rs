@@ -1,4 +1,4 @@
-//! A layer keeps its items in a B-tree, which an insert searches with far fewer cache misses than a skip list.
+//! A layer keeps its items in a B-tree behind a lock.
 //!
 //! A write to a cached item takes no lock. A scan copies a few entries at a time, so no lock is held for long.
 

@@ -4,19 +4,21 @@
 //! their index have no hints, so the index is not ready until the state file has taken over their layer.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use tombolo_datatypes::ItemState;
 use tombolo_replication::Catalog;
-use tombolo_replication::index::{Index, IndexId};
+use tombolo_replication::index::Index;
 
 use super::Overlay;
 use crate::keys::indexes::{IndexEdit, Indexes};
+use crate::layer::{Hint, Layer};
 use crate::{KeyRange, StorageError};
 
 /// The active layer's hints that no newest version has, each with the commit that removed its entry.
 #[derive(Debug, Default)]
 pub(super) struct StaleHints {
-    hints: BTreeMap<(IndexId, Box<[u8]>), u64>,
+    hints: BTreeMap<Hint, u64>,
     /// The oldest readable commit at the last pruning.
     pruned_at: u64,
 }
@@ -27,16 +29,21 @@ impl Overlay {
         if self.indexes.of_table(key).is_empty() {
             return;
         }
-        let before = self.active.get(key, u64::MAX);
+        let before = match self.cache.get(key) {
+            Some(cached) => (cached.layer == self.active_number).then(|| Arc::clone(&cached.state)),
+            None => self.active.get(key, u64::MAX),
+        };
         self.indexes.compare(key, [before.as_deref(), Some(state)], |index, edit, entry| {
-            let hint = (index, entry.into());
+            let hint = Layer::hint(index, entry);
             match edit {
                 IndexEdit::Insert => {
-                    self.active.add_hint(index, entry);
-                    self.stale.hints.remove(&hint)
+                    self.stale.hints.remove(&hint);
+                    self.active.add_hint(hint);
                 }
-                IndexEdit::Remove => self.stale.hints.insert(hint, self.commit),
-            };
+                IndexEdit::Remove => {
+                    self.stale.hints.insert(hint, self.commit);
+                }
+            }
         });
     }
 
@@ -46,8 +53,8 @@ impl Overlay {
             return;
         }
         let unread = self.stale.hints.extract_if(.., |_, commit| *commit <= self.oldest_read);
-        for ((index, entry), _) in unread {
-            self.active.remove_hint(index, &entry);
+        for (hint, _) in unread {
+            self.active.remove_hint(&hint);
         }
     }
 

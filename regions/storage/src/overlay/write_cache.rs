@@ -47,8 +47,12 @@ impl WriteCache {
         self.evict();
     }
 
+    pub(crate) fn get(&self, key: &[u8]) -> Option<&CachedItem> {
+        self.items.peek(key)
+    }
+
     pub(crate) fn state(&self, key: &[u8]) -> Option<&Arc<ItemState>> {
-        self.items.peek(key).map(|item| &item.state)
+        self.get(key).map(|item| &item.state)
     }
 
     /// Returns an entry for rewriting, and marks it as used.
