@@ -58,7 +58,7 @@ pub(crate) fn decode(raw: &str, plus: Plus) -> Result<Cow<'_, str>, PercentError
 pub(crate) fn encode(text: &str) -> String {
     let mut encoded = String::with_capacity(text.len());
     for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
+        if is_unreserved(byte) {
             encoded.push(char::from(byte));
         } else {
             // Writing into memory does not fail.
@@ -66,6 +66,11 @@ pub(crate) fn encode(text: &str) -> String {
         }
     }
     encoded
+}
+
+/// True for the characters that [`encode`] leaves as they are.
+pub(crate) fn is_unreserved(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_' | b'~')
 }
 
 fn digit(byte: u8) -> Option<u8> {

@@ -15,7 +15,7 @@ use tombolo_replication::idempotency::{
     IdempotencyKeyHash, IdempotentRequest, RequestHash, RequestIdentity,
 };
 
-use crate::http::percent::{Plus, decode, encode};
+use crate::http::percent::{Plus, decode, encode, is_unreserved};
 use crate::http::route::{ListenerKind, MatchedPath, Route, Variable};
 use crate::problem::Problem;
 use crate::request::body::Media;
@@ -112,16 +112,19 @@ fn joined(headers: &HeaderMap, name: &HeaderName) -> Vec<u8> {
 /// Earlier releases hash the target as sent. They find this release's records only if the target is this
 /// exact path: without parameters, and escaped like [`encode`]. The command line sends that form; other
 /// clients may send `/items/user:17` for `/items/user%3A17`.
-fn canonical_path(target: &str) -> Result<String, Problem> {
+fn canonical_path(target: &str) -> Result<Cow<'_, str>, Problem> {
+    if target.bytes().all(|byte| byte == b'/' || is_unreserved(byte)) {
+        return Ok(target.into());
+    }
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     if let Some(matched) = MatchedPath::parse(path, ListenerKind::Api)
         && matched.route == Route::ItemByQuery
         && let Some(table) = matched.value(Variable::Table)
     {
         let key = Query(query).key()?.ok_or(Problem::NoKey)?;
-        return Ok(format!("/v1/tables/{}/items/{}", normalized(table), encode(&key)));
+        return Ok(format!("/v1/tables/{}/items/{}", normalized(table), encode(&key)).into());
     }
-    Ok(path.split('/').map(normalized).collect::<Vec<_>>().join("/"))
+    Ok(path.split('/').map(normalized).collect::<Vec<_>>().join("/").into())
 }
 
 /// Re-encodes a segment canonically. The handler refuses a segment that cannot be decoded.
