@@ -8,12 +8,14 @@ mod process;
 mod quota;
 mod region;
 mod secure;
+mod threads;
 mod tree;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
+use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use tombolo_harness::settings::cluster_settings;
 use tombolo_harness::{ProcessSession, free_address};
@@ -22,9 +24,10 @@ use tombolo_settings::Settings;
 use crate::run::BenchSite;
 use crate::{http, load};
 pub(crate) use distance::{EmulatedWan, NetworkOptions, one_way, one_way_min};
-pub(crate) use process::ServerProcess;
+pub(crate) use process::{ServerProcess, wait_tree_idle};
 pub(crate) use quota::CpuQuota;
 pub(crate) use region::BenchRegion;
+pub(crate) use threads::ThreadUsage;
 pub(crate) use tree::{own_cpu, tree_cpu};
 
 /// The places of the demo.
@@ -110,8 +113,13 @@ impl BenchCluster {
 
     /// Creates the table at `path` with the data type's default resolver.
     pub(crate) async fn define(&self, path: &str, data_type: &str) -> anyhow::Result<()> {
+        self.define_with(path, &json!({ "type": data_type })).await
+    }
+
+    /// Creates the table at `path` with a whole definition.
+    pub(crate) async fn define_with(&self, path: &str, definition: &Value) -> anyhow::Result<()> {
         let [first, ..] = self.regions.as_slice() else { bail!("the cluster has no regions") };
-        let definition = serde_json::json!({ "type": data_type }).to_string();
+        let definition = definition.to_string();
         http::call_as(&first.credentials, first.api, "PUT", path, Some(&definition)).await.map(drop)
     }
 

@@ -45,8 +45,11 @@ impl KeepAliveConnection {
         Self::open_as(&ClientCredentials::default(), server).await
     }
 
-    async fn open_as(credentials: &ClientCredentials, server: SocketAddr) -> anyhow::Result<Self> {
-        let stream = credentials.connect(server).await?;
+    pub(crate) async fn open_as(
+        credentials: &ClientCredentials,
+        server: SocketAddr,
+    ) -> anyhow::Result<Self> {
+        let stream = credentials.connect(server, None).await?;
         Ok(Self { stream, received: Vec::with_capacity(RECEIVE_BYTES) })
     }
 

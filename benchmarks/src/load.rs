@@ -1,10 +1,12 @@
 //! Generates closed-loop load: each connection sends its next request after the last response.
 //!
 //! The load shares the machine with the server, so it uses one thread and prepared requests. It does not
-//! correct for coordinated omission. A write to an overloaded region is repeated; any other refusal ends the load.
+//! correct for coordinated omission, unless it has a fixed rate. A write to an overloaded region is repeated; any
+//! other refusal ends the load.
 
 mod client;
 mod dialect;
+pub(crate) mod order;
 mod request;
 mod worker;
 
@@ -18,6 +20,7 @@ use hdrhistogram::Histogram;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
+use crate::arrivals::Arrivals;
 pub(crate) use client::StoreClient;
 pub(crate) use dialect::{DATABASE_PATH, Revisions, StoreProtocol, postgres};
 pub(crate) use request::{
@@ -68,6 +71,8 @@ pub(crate) enum LoadLength {
     Time { warm_up: Duration, measured: Duration },
     /// A number of requests, all measured.
     Requests(u64),
+    /// Requests at a fixed rate, all measured from the moment when they are due.
+    Paced { per_second: u32, seconds: u32 },
     /// The load lasts until the server is killed. Any other load fails then.
     UntilKilled {
         /// The expected time until the kill.
@@ -117,6 +122,11 @@ impl BenchLoad {
         for _ in 0..self.connections {
             clients.push(StoreClient::open(self.server, protocol).await?);
         }
+        self.run_over(clients).await
+    }
+
+    /// Runs over the connections of an earlier load, which must be as many as this one's.
+    pub(crate) async fn run_over(&self, clients: Vec<StoreClient>) -> anyhow::Result<LoadResults> {
         let bound = GRACE + self.length.duration(self.work);
         let done = timeout(bound, self.run_with(clients)).await;
         done.unwrap_or_else(|_| {
@@ -128,9 +138,11 @@ impl BenchLoad {
         // All workers share a histogram, because one each would not fit the cache.
         let latency_ns = Rc::new(RefCell::new(histogram()?));
         let window = MeasuredWindow::starting(Instant::now(), self.length);
+        let arrivals = self.length.start_arrivals()?.map(Rc::new);
         let mut workers = JoinSet::new();
         for (index, client) in (0..).zip(clients) {
-            workers.spawn_local(LoadWorker::new(self, index, client, window, &latency_ns).run());
+            let worker = LoadWorker::new(self, index, client, window, &latency_ns);
+            workers.spawn_local(worker.run(arrivals.clone()));
         }
         let mut answered = 0;
         let mut written = Vec::new();
@@ -143,7 +155,7 @@ impl BenchLoad {
         }
         let measured = match self.length {
             LoadLength::Time { measured, .. } => measured,
-            LoadLength::Requests(_) | LoadLength::UntilKilled { .. } => {
+            LoadLength::Requests(_) | LoadLength::Paced { .. } | LoadLength::UntilKilled { .. } => {
                 window.measured_from.elapsed()
             }
         };
@@ -160,12 +172,20 @@ impl LoadLength {
         }
     }
 
+    /// Starts the schedule of a paced load.
+    fn start_arrivals(self) -> std::io::Result<Option<Arrivals>> {
+        let Self::Paced { per_second, seconds } = self else { return Ok(None) };
+        let count = u64::from(per_second) * u64::from(seconds);
+        Arrivals::start(Duration::from_secs(1) / per_second, Duration::ZERO, count).map(Some)
+    }
+
     /// Returns the planned duration, or its upper bound.
     fn duration(self, work: RequestKind) -> Duration {
         let items = if let RequestKind::Batch(items) = work { u64::from(items) } else { 1 };
         match self {
             Self::Time { warm_up, measured } => warm_up + measured,
             Self::Requests(requests) => Duration::from_secs(requests * items / PER_SECOND_MIN),
+            Self::Paced { seconds, .. } => Duration::from_secs(seconds.into()),
             Self::UntilKilled { after } => after,
         }
     }

@@ -12,6 +12,7 @@ mod collections;
 mod database;
 mod devices;
 mod disk;
+mod documents;
 mod endurance;
 mod floor;
 mod growth;
@@ -90,6 +91,8 @@ macro_rules! benchmarks {
 }
 
 benchmarks! {
+    /// An application's write: indexed documents with TLS, tokens and keys in three regions, compared with Postgres.
+    Documents(documents::Options),
     /// Durable PUTs and GETs of one region, compared with the raw disk and a minimal server.
     Write(write::Options),
     /// Speed, memory, disk and restarts of one region as the number of items grows.

@@ -4,7 +4,7 @@
 //! cost. The stores first run alone, then with a replica. The last writes are read back after each trial.
 
 pub(crate) mod batches;
-mod callgrind;
+pub(crate) mod callgrind;
 mod column;
 pub(crate) mod commands;
 mod couch;

@@ -34,7 +34,8 @@ impl Benchmark for Options {
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let names = &REGIONS[..self.regions.into()];
         let plain = ComparedCluster::start("without", &run.site, names.len()).await?;
-        let (secure, credentials) = BenchCluster::start_secure(&run.site, names).await?;
+        let (secure, credentials) = BenchCluster::start_secure(&run.site, names, |_| {}).await?;
+        secure.define(load::TABLE_PATH, "register").await?;
         let protocol = StoreProtocol::SecureTombolo(credentials);
         let pair = ClusterPair {
             title: "Writes with TLS and tokens",

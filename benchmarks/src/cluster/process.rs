@@ -89,19 +89,7 @@ impl ServerProcess {
 
     /// Waits until background work ends, so that its cost counts for this measurement and not the next.
     pub(crate) async fn wait_idle(&self) -> anyhow::Result<()> {
-        let started = Instant::now();
-        let mut quiet_windows = 0;
-        let mut cpu = self.cpu()?;
-        while quiet_windows < IDLE_WINDOWS {
-            if started.elapsed() > IDLE_TIMEOUT {
-                bail!("{} did not become idle within {IDLE_TIMEOUT:?}", self.name);
-            }
-            sleep(IDLE_WINDOW).await;
-            let before = std::mem::replace(&mut cpu, self.cpu()?);
-            let is_quiet = cpu <= before + IDLE_CPU_MAX;
-            quiet_windows = if is_quiet { quiet_windows + 1 } else { 0 };
-        }
-        Ok(())
+        wait_tree_idle(&self.name, self.pid()).await
     }
 
     /// Lets the process run during `work`, and stops it afterwards. Its background work thus falls into its
@@ -126,6 +114,23 @@ impl ServerProcess {
         let mut log = self.log();
         log.split_off(log.floor_char_boundary(log.len().saturating_sub(LOG_TAIL_BYTES)))
     }
+}
+
+/// Waits until the process `root` and its descendants are idle.
+pub(crate) async fn wait_tree_idle(name: &str, root: u32) -> anyhow::Result<()> {
+    let started = Instant::now();
+    let mut quiet_windows = 0;
+    let mut cpu = tree::tree_cpu(root)?;
+    while quiet_windows < IDLE_WINDOWS {
+        if started.elapsed() > IDLE_TIMEOUT {
+            bail!("{name} did not become idle within {IDLE_TIMEOUT:?}");
+        }
+        sleep(IDLE_WINDOW).await;
+        let before = std::mem::replace(&mut cpu, tree::tree_cpu(root)?);
+        let is_quiet = cpu <= before + IDLE_CPU_MAX;
+        quiet_windows = if is_quiet { quiet_windows + 1 } else { 0 };
+    }
+    Ok(())
 }
 
 impl Deref for ServerProcess {

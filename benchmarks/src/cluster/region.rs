@@ -30,7 +30,7 @@ pub(crate) struct BenchRegion {
     pub(crate) process: ServerProcess,
     pub(crate) data_dir: PathBuf,
     /// The credentials for calls that set it up and observe it.
-    pub(super) credentials: ClientCredentials,
+    pub(crate) credentials: ClientCredentials,
     pub(crate) site: BenchSite,
     /// The settings of its next start.
     pub(crate) settings: Settings,
@@ -134,7 +134,7 @@ impl BenchRegion {
 
     /// Fetches all metrics in the Prometheus text format.
     pub(crate) async fn metrics(&self) -> anyhow::Result<String> {
-        let mut connection = KeepAliveConnection::open(self.admin).await?;
+        let mut connection = KeepAliveConnection::open_as(&self.credentials, self.admin).await?;
         let request =
             self.credentials.authorize(http::request(self.admin, "GET", "/metrics", None));
         let answer = connection.exchange(request.as_bytes()).await?;
@@ -150,9 +150,13 @@ impl BenchRegion {
 
     /// Waits until no sealed layer remains.
     pub(crate) async fn wait_flushed(&self) -> anyhow::Result<()> {
-        let is_flushed = async || Ok(self.metric("tombolo_overlay_layers").await? <= 1);
-        let flushed = poll(POLL_INTERVAL, MATERIALIZE_TIMEOUT, is_flushed).await;
+        let flushed = poll(POLL_INTERVAL, MATERIALIZE_TIMEOUT, || self.is_flushed()).await;
         flushed.with_context(|| format!("{} did not flush its write buffers", self.name()))
+    }
+
+    /// Returns true if no sealed layer remains.
+    pub(crate) async fn is_flushed(&self) -> anyhow::Result<bool> {
+        Ok(self.metric("tombolo_overlay_layers").await? <= 1)
     }
 
     pub(crate) async fn links(&self) -> anyhow::Result<Vec<ReportedLink>> {

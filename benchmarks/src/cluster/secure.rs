@@ -11,14 +11,14 @@ use tombolo_settings::{Settings, TlsMode, TlsSettings};
 
 use super::{BenchCluster, BenchRegion};
 use crate::http::{self, ClientCredentials};
-use crate::load;
 use crate::run::BenchSite;
 
 impl BenchCluster {
-    /// Does what [`Self::start`] does, with TLS and tokens. Also returns the credentials of an application.
+    /// Starts regions with TLS and tokens. Creates no table, and also returns the credentials of an application.
     pub(crate) async fn start_secure(
         site: &BenchSite,
         names: &[&str],
+        adjust: impl Fn(&mut Settings),
     ) -> anyhow::Result<(Self, ClientCredentials)> {
         let site = &site.nested()?;
         let tombolo = |arguments: &[&str]| output_of(site, arguments);
@@ -39,12 +39,12 @@ impl BenchCluster {
                 key_file: Some(file(&format!("{name}.key"))),
                 ..TlsSettings::default()
             };
+            adjust(&mut settings);
             regions.push(BenchRegion::start(site, settings, ProcessSession::Shared)?);
         }
         let admin = regions.first().context("the cluster has no regions")?.admin;
         let (cluster, token) = Self::sign_in(site, regions, &anonymous).await?;
         let operator = anonymous.with_token(&token);
-        cluster.define(load::TABLE_PATH, "register").await?;
         // Without `read`, answers would lack the value, and be cheaper than those without a token.
         let new = json!({ "name": "load", "scopes": ["read", "write"] }).to_string();
         let created = http::call_as(&operator, admin, "POST", "/v1/tokens", Some(&new)).await?;

@@ -21,7 +21,7 @@ fn sum(pid: u32, figure: fn(&Process) -> ProcResult<u64>) -> ProcResult<u64> {
     }))
 }
 
-fn unless_ended<T: Default>(read: ProcResult<T>) -> ProcResult<T> {
+pub(super) fn unless_ended<T: Default>(read: ProcResult<T>) -> ProcResult<T> {
     match read {
         Err(ProcError::NotFound(_) | ProcError::Incomplete(_)) => Ok(T::default()),
         read => read,

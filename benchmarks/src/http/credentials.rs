@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use rustls::ClientConfig;
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tombolo_harness::tls::client_config;
@@ -47,11 +47,21 @@ impl ClientCredentials {
     }
 
     /// Connects with `TCP_NODELAY`, and completes any TLS handshake.
-    pub(crate) async fn connect(&self, server: SocketAddr) -> anyhow::Result<Box<dyn AsyncStream>> {
+    ///
+    /// PostgreSQL must first be asked for TLS with a `tls_request`, and agrees with an `S`.
+    pub(crate) async fn connect(
+        &self,
+        server: SocketAddr,
+        tls_request: Option<&[u8]>,
+    ) -> anyhow::Result<Box<dyn AsyncStream>> {
         let stream = TcpStream::connect(server).await;
-        let stream = stream.with_context(|| format!("cannot connect to {server}"))?;
+        let mut stream = stream.with_context(|| format!("cannot connect to {server}"))?;
         stream.set_nodelay(true)?;
         let Some(config) = self.tls.clone() else { return Ok(Box::new(stream)) };
+        if let Some(request) = tls_request {
+            stream.write_all(request).await?;
+            ensure!(stream.read_u8().await? == b'S', "{server} does not offer TLS");
+        }
         let stream = TlsConnector::from(config).connect(server.ip().into(), stream).await;
         Ok(Box::new(stream.with_context(|| format!("the TLS handshake with {server} failed"))?))
     }

@@ -10,7 +10,7 @@ use tokio::io::AsyncReadExt as _;
 use tokio::time::sleep;
 
 use super::dialect::{Dialect, StoreReply};
-use super::{KeyNumber, StoreProtocol, WriteNumber, parsed_value};
+use super::{KeyNumber, StoreProtocol, WriteNumber, order, parsed_value};
 use crate::http::AsyncStream;
 
 /// The initial capacity of the receive buffer.
@@ -49,7 +49,7 @@ impl StoreClient {
         server: SocketAddr,
         mut dialect: Box<dyn Dialect>,
     ) -> anyhow::Result<Self> {
-        let stream = dialect.credentials().connect(server).await?;
+        let stream = dialect.credentials().connect(server, dialect.tls_request()).await?;
         let handshake = dialect.handshake();
         let received = Vec::with_capacity(RECEIVE_BYTES);
         let mut client = Self { stream, dialect, received, answer_bytes: 0 };
@@ -153,10 +153,19 @@ impl StoreProtocol {
         let mut client = StoreClient::open(server, self).await?;
         for (key, stamp) in written {
             let shown = client.value(*key).await?;
-            let is_kept = shown == Some(parsed_value(*stamp)?);
+            let is_kept = shown == Some(self.written_value(*key, *stamp)?);
             ensure!(is_kept, "an acknowledged write is missing: {key} is {shown:?}, not {stamp:?}");
         }
         Ok(())
+    }
+
+    fn written_value(&self, key: KeyNumber, stamp: WriteNumber) -> anyhow::Result<Value> {
+        match self {
+            Self::TomboloOrders(_) | Self::PostgresOrders(_) => {
+                serde_json::from_str(&order::json(key, stamp)).context("an order is not JSON")
+            }
+            _ => parsed_value(stamp),
+        }
     }
 }
 

@@ -27,6 +27,11 @@ pub(super) trait Dialect: fmt::Debug {
         ClientCredentials::default()
     }
 
+    /// Returns the message that asks the server for TLS, if the protocol has one.
+    fn tls_request(&self) -> Option<&'static [u8]> {
+        None
+    }
+
     /// Returns the handshake messages. Each is answered before the next is sent.
     fn handshake(&mut self) -> Vec<Vec<u8>> {
         Vec::new()
@@ -68,12 +73,16 @@ pub(crate) enum StoreProtocol {
     KeyedTombolo,
     /// The same over TLS, with a token on each request.
     SecureTombolo(ClientCredentials),
+    /// The same with an [order](super::order) and a new `Idempotency-Key` in each single write.
+    TomboloOrders(ClientCredentials),
     /// Single writes and reads below the prefix of a space.
     InSpace(String),
     /// RESP 2: SET and GET.
     Redis,
     /// Postgres' extended protocol: prepared statements on a table with a `jsonb` column.
     Postgres,
+    /// The same with an order in each write. The statement also inserts a new idempotency key.
+    PostgresOrders(ClientCredentials),
     /// gRPC: `Put`, and a `Range` that the contacted member answers locally.
     Etcd,
     /// `CouchDB`'s REST API, in which a write names the revision that it replaces.
@@ -87,11 +96,17 @@ impl StoreProtocol {
             Self::Tombolo => Box::new(plain()),
             Self::KeyedTombolo => Box::new(plain().with_keys()),
             Self::SecureTombolo(secrets) => Box::new(TomboloDialect::new(server, secrets.clone())),
+            Self::TomboloOrders(secrets) => {
+                Box::new(TomboloDialect::new(server, secrets.clone()).with_orders())
+            }
             Self::InSpace(prefix) => {
                 Box::new(TomboloDialect::below(prefix, server, ClientCredentials::default()))
             }
             Self::Redis => Box::new(redis::RedisDialect::new()),
             Self::Postgres => Box::new(postgres::PostgresDialect::new()?),
+            Self::PostgresOrders(secrets) => {
+                Box::new(postgres::PostgresDialect::for_orders(secrets.clone())?)
+            }
             Self::Etcd => Box::new(etcd::EtcdDialect::new(server)),
             Self::Couch(revisions) => Box::new(couch::CouchDialect::new(server, revisions.clone())),
         })

@@ -8,6 +8,8 @@ use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::Value;
 
+use super::order;
+
 /// The table of all benchmarks.
 pub(crate) const TABLE_PATH: &str = "/v1/tables/bench";
 /// The path prefix of its items.
@@ -77,6 +79,7 @@ pub(super) struct Template {
     keys_at: Vec<usize>,
     stamps_at: Vec<usize>,
     request_key_at: Option<usize>,
+    order_at: Option<usize>,
 }
 
 impl Template {
@@ -86,7 +89,8 @@ impl Template {
         let [keys_at, stamps_at] = [KeyNumber(0).to_string(), "0".repeat(STAMP_DIGITS)]
             .map(|text| memmem::find_iter(&bytes, &text).collect());
         let request_key_at = memmem::find(&bytes, REQUEST_KEY.as_bytes());
-        Self { bytes, keys_at, stamps_at, request_key_at }
+        let order_at = memmem::find(&bytes, order::placeholder().as_bytes());
+        Self { bytes, keys_at, stamps_at, request_key_at, order_at }
     }
 
     /// Returns the number of items that the request names.
@@ -109,6 +113,10 @@ impl Template {
         if let (Some(at), [(_, stamp), ..]) = (self.request_key_at, writes) {
             let random = SmallRng::seed_from_u64(stamp.0).random();
             write_hex_digits(&mut self.bytes[at..][..REQUEST_KEY.len()], random);
+        }
+        if let (Some(at), [(key, stamp), ..]) = (self.order_at, writes) {
+            let order = order::json(*key, *stamp);
+            self.bytes[at..][..order::BYTES].copy_from_slice(order.as_bytes());
         }
         &self.bytes
     }

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use super::client::StoreDisconnected;
 use super::{BenchLoad, KeyNumber, LoadLength, RequestKind, StoreClient, WriteNumber};
+use crate::arrivals::Arrivals;
 
 /// The number of recent writes that a worker keeps for reading back.
 const REMEMBERED: usize = 8;
@@ -26,6 +27,7 @@ pub(super) struct MeasuredWindow {
 enum LoadEnd {
     At(Instant),
     AfterRequestsOfAll(u64),
+    WithArrivals,
     WithServer,
 }
 
@@ -39,6 +41,7 @@ impl MeasuredWindow {
             LoadLength::Requests(requests) => {
                 Self { measured_from: now, end: LoadEnd::AfterRequestsOfAll(requests) }
             }
+            LoadLength::Paced { .. } => Self { measured_from: now, end: LoadEnd::WithArrivals },
             LoadLength::UntilKilled { .. } => Self { measured_from: now, end: LoadEnd::WithServer },
         }
     }
@@ -79,7 +82,7 @@ impl LoadWorker {
             if load.work == RequestKind::Get { KeyShare { first: 0, of: 1, ..own } } else { own };
         let stamp = WriteNumber::before(load.trial, index);
         let requests_max = match window.end {
-            LoadEnd::At(_) | LoadEnd::WithServer => u64::MAX,
+            LoadEnd::At(_) | LoadEnd::WithArrivals | LoadEnd::WithServer => u64::MAX,
             LoadEnd::AfterRequestsOfAll(requests) => own.part_of(requests),
         };
         Self {
@@ -95,13 +98,20 @@ impl LoadWorker {
         }
     }
 
-    /// Sends requests until the load ends, and waits for the last response.
-    pub(super) async fn run(mut self) -> anyhow::Result<WorkerResults> {
+    /// Sends requests until the load ends, and waits for the last response. A paced load has `arrivals`.
+    pub(super) async fn run(
+        mut self,
+        arrivals: Option<Rc<Arrivals>>,
+    ) -> anyhow::Result<WorkerResults> {
         let mut answered = 0;
         let mut items = Vec::new();
         let at_once = if let RequestKind::Batch(items) = self.work { items } else { 1 };
         let mut sent_at = Instant::now();
         while answered < self.requests_max && !self.window.is_over(sent_at) {
+            if let Some(arrivals) = &arrivals {
+                let Some(due) = arrivals.next().await else { break };
+                sent_at = due.intended;
+            }
             items.clear();
             items.extend((0..at_once).map(|_| self.next(answered)));
             let done = match self.work {
@@ -223,6 +233,17 @@ mod tests {
         assert_eq!(measured, [false, false, true, true, false]);
         let counted = MeasuredWindow::starting(now, LoadLength::Requests(1));
         assert!(counted.measures(now) && !counted.is_over(now + 1_000 * second));
+    }
+
+    #[tokio::test]
+    async fn a_paced_load_sends_each_request_of_its_schedule() {
+        let (server, serving) = scripted(&["+OK\r\n"; 4]);
+        let length = LoadLength::Paced { per_second: 4, seconds: 1 };
+        let load = BenchLoad { connections: 1, length, ..BenchLoad::fill(server, 2) };
+        let outcome = LocalSet::new().run_until(load.run_in(&StoreProtocol::Redis)).await.unwrap();
+        serving.join().unwrap();
+        assert_eq!(outcome.latency_ns.len(), 4);
+        assert!(outcome.measured >= Duration::from_secs(1));
     }
 
     #[tokio::test]

@@ -1,7 +1,4 @@
 //! The `instructions` benchmark counts a request's instructions and allocations, which show steps of 1 %.
-//!
-//! Each figure is the difference between a long and a short run, so the cost of a run's start and end cancels.
-//! The short run then idles until it has taken as long, so the server's timers cancel too.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -13,11 +10,10 @@ use anyhow::ensure;
 use clap::Args;
 use redis::Value;
 use serde::Serialize;
-use tokio::time::{Instant, sleep};
 use tombolo_harness::free_address;
 use tombolo_settings::Settings;
 
-use super::callgrind::{self, JEMALLOC, MIMALLOC};
+use super::callgrind::{self, EXTRA_PASSES, JEMALLOC, MIMALLOC, tolerate_silence};
 use super::commands::connect;
 use super::installed::StorePrograms;
 use super::store::ComparedStore;
@@ -32,8 +28,6 @@ const KEYS: u32 = 5_000;
 const PUT_KEYS: u32 = 500;
 /// The commands of a pipeline, and the entries of a batch.
 const AT_ONCE: u32 = 100;
-/// The passes over all keys in the warm-up, the long run and the short run.
-const RUNS: [Range<u32>; 3] = [0..1, 1..4, 4..5];
 const LOADS: [&str; 7] = ["set", "incr", "hset", "get", "put", "batch", "apply"];
 const GOALS: [(&str, f64); 3] = [("set", 10_000.0), ("incr", 12_000.0), ("hset", 12_000.0)];
 
@@ -120,18 +114,10 @@ impl Options {
         work: impl AsyncFn(Range<u32>) -> anyhow::Result<()>,
     ) -> anyhow::Result<Vec<f64>> {
         progress(&format!("counting {name}"));
-        let [warm_up, long, short] = RUNS;
-        let requests = f64::from(keys * u32::try_from(long.len() - short.len())?);
-        work(warm_up).await?;
-        callgrind::take_profile(site.folder(), pid)?;
-        let began = Instant::now();
-        work(long).await?;
-        let took = began.elapsed();
-        let profile = callgrind::take_profile(site.folder(), pid)?;
-        let padding = sleep(took);
-        work(short).await?;
-        padding.await;
-        let short = callgrind::counts(&callgrind::take_profile(site.folder(), pid)?, allocator)?;
+        let requests = f64::from(keys * EXTRA_PASSES);
+        let take_profile = || callgrind::take_profile(site.folder(), pid);
+        let [profile, short] = callgrind::long_and_short(take_profile, work).await?;
+        let short = callgrind::counts(&short, allocator)?;
         let long = callgrind::counts(&profile, allocator)?;
         if let Some(folder) = &self.profiles {
             write_file(&folder.join(name), &profile)?;
@@ -173,11 +159,6 @@ async fn write(api: SocketAddr, keys: u32, passes: Range<u32>, entries: u32) -> 
         load = BenchLoad { connections: 1, trial: passes.start, work, length, ..load };
     }
     StoreProtocol::Tombolo.read_back(api, &load.run().await?.written).await
-}
-
-/// A region under valgrind seems silent, and would get changes twice.
-fn tolerate_silence(settings: &mut Settings) {
-    settings.replication.silence_max = Duration::from_mins(10);
 }
 
 /// Lets the first region apply a backlog of the second's PUTs.

@@ -12,21 +12,28 @@ use postgres_protocol::message::frontend;
 use serde_json::Value;
 
 use super::{Dialect, StoreReply};
-use crate::load::request::Template;
-use crate::load::{KeyNumber, StoreClient, WriteNumber, value};
+use crate::http::ClientCredentials;
+use crate::load::request::{REQUEST_KEY, Template};
+use crate::load::{KeyNumber, StoreClient, WriteNumber, order, value};
 
 const PUT: &str = "INSERT INTO bench VALUES ($1, $2) \
                    ON CONFLICT (key) DO UPDATE SET value = excluded.value";
+const PUT_ORDER: &str = "WITH request AS (INSERT INTO requests (id, key) VALUES ($3, $1)) \
+                         INSERT INTO bench VALUES ($1, $2) \
+                         ON CONFLICT (key) DO UPDATE SET value = excluded.value";
 const GET: &str = "SELECT value FROM bench WHERE key = $1";
 const SCAN: &str = "SELECT key, value FROM bench WHERE key >= $1 ORDER BY key LIMIT $2";
 /// `ReadyForQuery`, outside a transaction.
 const READY: &[u8] = b"Z\0\0\0\x05I";
+/// `SSLRequest`.
+const TLS_REQUEST: &[u8] = b"\0\0\0\x08\x04\xd2\x16\x2f";
 
 #[derive(Debug)]
 pub(super) struct PostgresDialect {
     handshake: Vec<Vec<u8>>,
     put: Template,
     get: Template,
+    credentials: ClientCredentials,
 }
 
 /// Executes a statement without parameters over a connection of its own.
@@ -49,22 +56,39 @@ pub(crate) async fn select(server: SocketAddr, sql: &str) -> anyhow::Result<Valu
 
 impl PostgresDialect {
     pub(super) fn new() -> anyhow::Result<Self> {
+        Self::writing(PUT, &[&value(WriteNumber(0))])
+    }
+
+    pub(super) fn for_orders(credentials: ClientCredentials) -> anyhow::Result<Self> {
+        Ok(Self { credentials, ..Self::writing(PUT_ORDER, &[&order::placeholder(), REQUEST_KEY])? })
+    }
+
+    /// Writes with the statement `put`, whose parameters are the key and then `values`.
+    fn writing(put: &str, values: &[&str]) -> anyhow::Result<Self> {
         let key = KeyNumber(0).to_string();
-        let value = value(WriteNumber(0));
         let mut statements = BytesMut::new();
-        frontend::parse("put", PUT, [], &mut statements)?;
+        frontend::parse("put", put, [], &mut statements)?;
         frontend::parse("get", GET, [], &mut statements)?;
         frontend::parse("scan", SCAN, [], &mut statements)?;
         frontend::sync(&mut statements);
         Ok(Self {
             handshake: vec![startup()?, statements.into()],
-            put: Template::new(execution("put", &[&key, &value])?),
+            put: Template::new(execution("put", &[&[key.as_str()], values].concat())?),
             get: Template::new(execution("get", &[&key])?),
+            credentials: ClientCredentials::default(),
         })
     }
 }
 
 impl Dialect for PostgresDialect {
+    fn credentials(&self) -> ClientCredentials {
+        self.credentials.clone()
+    }
+
+    fn tls_request(&self) -> Option<&'static [u8]> {
+        Some(TLS_REQUEST)
+    }
+
     fn handshake(&mut self) -> Vec<Vec<u8>> {
         std::mem::take(&mut self.handshake)
     }

@@ -10,7 +10,7 @@ use super::{Dialect, StoreReply};
 use crate::http::{self, ClientCredentials};
 use crate::load::client::StoreOverloaded;
 use crate::load::request::{REQUEST_KEY, Template};
-use crate::load::{ITEMS_PATH, KeyNumber, WriteNumber, value};
+use crate::load::{ITEMS_PATH, KeyNumber, WriteNumber, order, value};
 
 #[derive(Debug)]
 pub(super) struct TomboloDialect {
@@ -40,6 +40,15 @@ impl TomboloDialect {
     pub(super) fn with_keys(mut self) -> Self {
         let put = String::from_utf8_lossy(self.put.patch(KeyNumber(0), WriteNumber(0)));
         self.put = Template::new(http::with_header(&put, "Idempotency-Key", REQUEST_KEY));
+        self
+    }
+
+    /// Gives each single write an order as its value, and an `Idempotency-Key`.
+    pub(super) fn with_orders(mut self) -> Self {
+        let path = format!("{ITEMS_PATH}{}", KeyNumber(0));
+        let put = http::request(self.server, "PUT", &path, Some(&order::placeholder()));
+        let put = http::with_header(&put, "Idempotency-Key", REQUEST_KEY);
+        self.put = Template::new(self.credentials.authorize(put));
         self
     }
 }
@@ -144,6 +153,18 @@ mod tests {
         assert_eq!(first, again);
         // Neighbours in time must not be neighbours on the disk.
         assert_ne!(first >> 112, second >> 112);
+    }
+
+    #[test]
+    fn an_order_is_sent_with_a_new_key() {
+        let server = "127.0.0.1:7401".parse().unwrap();
+        let mut tombolo = TomboloDialect::new(server, ClientCredentials::default()).with_orders();
+        let put = String::from_utf8(tombolo.put(KeyNumber(7), WriteNumber(3)).to_vec()).unwrap();
+        let key = put.lines().find_map(|line| line.strip_prefix("Idempotency-Key: ")).unwrap();
+        u128::from_str_radix(key, 16).unwrap();
+        let order = order::json(KeyNumber(7), WriteNumber(3));
+        let unkeyed = http::request(server, "PUT", "/v1/tables/bench/items/k0000007", Some(&order));
+        assert_eq!(put, http::with_header(&unkeyed, "Idempotency-Key", key));
     }
 
     #[test]
