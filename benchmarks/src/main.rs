@@ -139,7 +139,7 @@ benchmarks! {
     Filters(peers::filters::Options),
     /// Offline devices and shared editors, compared with their reference servers.
     Devices(devices::Options),
-    /// The CPU time of nine idle regions.
+    /// The CPU time, wake-ups and memory of idle regions.
     Idle(idle::Options),
     /// The core workloads of YCSB, from several regions at once.
     Workloads(workloads::Options),
