@@ -17,7 +17,8 @@ use crate::report::{BenchReport, progress, write_file};
 use crate::run::{BenchRun, Benchmark};
 
 /// The command lines to run. The longest benchmarks get less than their default sizes.
-pub(crate) const RUNS: [&str; 30] = [
+pub(crate) const RUNS: [&str; 31] = [
+    "documents --seconds 3 --rounds 4",
     "write --connections 1,64 --seconds 3 --rounds 6",
     "peers --rounds 4",
     "redis",

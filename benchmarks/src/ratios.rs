@@ -21,10 +21,11 @@ const REDIS: &str = "peers --stores redis --rounds 8 --warm-up-seconds 0 --only-
 const DRAIN: &str = "heal --linked-writes 1000 --seconds 4";
 /// The command lines to run. Sensitive ones run three times and are judged together. Round counts are even,
 /// so both orders of the sides occur equally often.
-const RUNS: [&str; 27] = [
+const RUNS: [&str; 28] = [
     WRITE,
     LATENCY,
     REDIS,
+    "documents --parts times",
     "heal",
     "strategies --only-goals",
     "reactions",
@@ -159,7 +160,9 @@ mod tests {
         assert_eq!(lines("heal").unwrap(), ["heal", DRAIN, DRAIN]);
         let refusal = lines("Heal").unwrap_err().to_string();
         assert!(
-            refusal.contains("one of: application, archive, batches, filters, growth, heal,"),
+            refusal.contains(
+                "one of: application, archive, batches, documents, filters, growth, heal,"
+            ),
             "{refusal}"
         );
     }
