@@ -307,12 +307,11 @@ impl InboundConnection {
                     }
                     None
                 }
-                changed = async { pacer.ready().await; self.published.changed().await } => {
+                // Pace even if nothing is sent: under load most groups are local.
+                changed = pacer.next_group(&mut self.published) => {
                     if changed.is_err() {
                         return ConnectionError::Stopped;
                     }
-                    // Pace even if nothing is sent: under load most groups are local.
-                    pacer.record_send(Instant::now());
                     let view = self.views.load();
                     let theirs = |(replica, seq): (ReplicaId, u64)| {
                         replica.region == peer && seq > acknowledged.get(&replica)

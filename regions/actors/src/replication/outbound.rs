@@ -16,7 +16,6 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use tokio::sync::mpsc;
-use tokio::time::Instant;
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, Protocols, Purpose, RefusalCode, Welcome};
 use tombolo_replication::clock_skew::RoundTrip;
@@ -327,9 +326,8 @@ impl SendHalf<'_> {
                     let vector = self.acknowledged.borrow_and_update().clone();
                     self.shipper.handle(Input::Acknowledged { vector })
                 }
-                changed = async { pacer.ready().await; outbound.published.changed().await } => {
+                changed = pacer.next_group(&mut outbound.published) => {
                     changed.map_err(|_| ConnectionError::Stopped)?;
-                    pacer.record_send(Instant::now());
                     let vector = (**outbound.views.load().vector()).clone();
                     self.shipper.handle(Input::Appended { vector })
                 }
