@@ -7,6 +7,12 @@ use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_protocol::{BaseVector, BatchFrame, EncodeError, Frame, Protocols};
 use tombolo_storage::ConsecutiveChanges;
 
+/// A shorter run is not worth its own Huffman table, which takes long to build and has dozens of bytes.
+const SHORT_RUN_BYTES: usize = 512;
+
+/// At this level zstd finds repetitions, and builds no Huffman table.
+const SHORT_RUN_LEVEL: i32 = -1;
+
 pub(super) struct BatchPacker {
     compression_level: i32,
     /// The base that the peer has, or `None` if its protocol has no bases.
@@ -27,7 +33,8 @@ impl BatchPacker {
         applied: &VersionVector,
     ) -> Result<Vec<Frame>, EncodeError> {
         let changes = run.changes.iter().map(Vec::as_slice);
-        let level = self.compression_level;
+        let is_short = run.bytes < SHORT_RUN_BYTES && self.compression_level == 1;
+        let level = if is_short { SHORT_RUN_LEVEL } else { self.compression_level };
         let Some(base) = &mut self.base else {
             let batch = BatchFrame::pack(origin, run.hash_before, changes, level)?;
             return Ok(vec![Frame::Batch(batch)]);
@@ -46,6 +53,7 @@ impl BatchPacker {
 #[cfg(test)]
 mod tests {
     use tombolo_causality::{Incarnation, RegionId};
+    use tombolo_protocol::encode_frame;
     use tombolo_replication::RunningHash;
 
     use super::*;
@@ -74,6 +82,22 @@ mod tests {
         assert!(matches!(pack(&mut packer, 2, 9)[..], [Frame::RelativeBatch { .. }]));
         let later = pack(&mut packer, 3, 9);
         assert!(matches!(later[..], [Frame::Base { .. }, Frame::RelativeBatch { .. }]));
+    }
+
+    #[test]
+    fn only_a_short_run_at_the_fastest_level_goes_without_a_huffman_table() {
+        // Few letters, in an order that hardly repeats.
+        let letter = |nth: usize| b"abcdefghijklmnop"[nth * nth * nth % 1_009 % 16];
+        let shrinks = |bytes: usize, level| {
+            let changes = vec![(0..bytes).map(letter).collect()];
+            let run =
+                ConsecutiveChanges { hash_before: RunningHash::default(), changes, bytes, last: 1 };
+            let frames = BatchPacker::new(4, level).pack(replica(0), &run, &VersionVector::new());
+            encode_frame(&frames.unwrap()[0]).unwrap().len() < bytes
+        };
+        assert!(!shrinks(SHORT_RUN_BYTES - 1, 1));
+        assert!(shrinks(SHORT_RUN_BYTES, 1));
+        assert!(shrinks(SHORT_RUN_BYTES - 1, 2));
     }
 
     #[test]
