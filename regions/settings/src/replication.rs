@@ -7,7 +7,7 @@ use super::section::{range, section};
 section! {
     /// The replication of changes between regions.
     "replication" Replication {
-        /// The interval of progress reports to each peer. Idle links of a large cluster skip some.
+        /// The interval of progress reports to each peer. Idle links skip some.
         "heartbeat_ms" heartbeat: Duration [Milliseconds] = Duration::from_millis(100),
             range(10, 10_000);
         /// How long a peer may send nothing before its circuit breaker opens.

@@ -1,10 +1,10 @@
 //! The heartbeat schedule decides how often one connection beats, and which peers' vectors it passes on.
 //!
-//! Heartbeats grow with the square of the regions. So in a large cluster an idle link beats less often, and a
-//! heartbeat passes on only a few vectors, in turn. Both rules are the sender's alone and change no format.
+//! Each heartbeat wakes two regions, and their number grows with the square of the regions. So an idle link beats less
+//! often, and a heartbeat passes on only a few vectors, in turn. Both rules are the sender's alone and change no format.
 
-/// The most peers of a region that beats at the full rate, and passes on all vectors each time.
-const FEW_PEERS: usize = 4;
+/// The vectors that a heartbeat passes on at the full rate.
+const RELAYED_VECTORS: usize = 3;
 
 /// The time without traffic after which a link is idle.
 const IDLE_AFTER_MS: u64 = 1_000;
@@ -31,17 +31,17 @@ impl HeartbeatSchedule {
 
     /// Returns the longer interval if the link is idle. It is a multiple of the usual one, and fits three times
     /// into `silence_ms_max`, the shortest silence that has any consequence.
-    pub fn idle_interval_ms(&self, now_ms: u64, peers: usize, silence_ms_max: u64) -> Option<u64> {
+    pub fn idle_interval_ms(&self, now_ms: u64, silence_ms_max: u64) -> Option<u64> {
         let beats = silence_ms_max / 3 / self.interval_ms;
         let is_idle = now_ms >= self.active_at_ms + IDLE_AFTER_MS;
-        (is_idle && peers > FEW_PEERS && beats > 1).then_some(beats * self.interval_ms)
+        (is_idle && beats > 1).then_some(beats * self.interval_ms)
     }
 
     /// Keeps those of the receiver's `others` whose vectors the next heartbeat passes on, in their order. A link
     /// that beats at an `idle_interval_ms` passes on only one.
     pub fn take_turn<T>(&mut self, others: &mut Vec<T>, idle_interval_ms: Option<u64>) {
         let count = others.len();
-        let taken = idle_interval_ms.map_or(FEW_PEERS - 1, |_| 1);
+        let taken = idle_interval_ms.map_or(RELAYED_VECTORS, |_| 1);
         if count > taken {
             let first = self.turn % count;
             let mut distances = (count - first..).map(|distance| distance % count);
@@ -56,19 +56,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_an_idle_link_of_a_large_cluster_beats_less_often() {
+    fn only_an_idle_link_beats_less_often() {
         let mut schedule = HeartbeatSchedule::new(0, 100, 0);
-        assert_eq!(schedule.idle_interval_ms(999, 5, 1_000), None);
-        assert_eq!(schedule.idle_interval_ms(1_000, 5, 1_000), Some(300));
-        assert_eq!(schedule.idle_interval_ms(1_000, 4, 1_000), None);
+        assert_eq!(schedule.idle_interval_ms(999, 1_000), None);
+        assert_eq!(schedule.idle_interval_ms(1_000, 1_000), Some(300));
         schedule.record_activity(1_000);
-        assert_eq!(schedule.idle_interval_ms(1_999, 5, 1_000), None);
+        assert_eq!(schedule.idle_interval_ms(1_999, 1_000), None);
     }
 
     #[test]
     fn three_idle_heartbeats_fit_into_the_shortest_silence() {
         let schedule = HeartbeatSchedule::new(0, 100, 0);
-        let intervals = [250, 599, 600, 900].map(|ms| schedule.idle_interval_ms(5_000, 8, ms));
+        let intervals = [250, 599, 600, 900].map(|ms| schedule.idle_interval_ms(5_000, ms));
         assert_eq!(intervals, [None, None, Some(200), Some(300)]);
     }
 

@@ -19,6 +19,9 @@ const PUBLICATIONS_BYTES_MAX: usize = 1 << 20;
 /// The bytes that a peer gets before it answers a heartbeat. No more than that is ever ahead of a batch.
 const PUBLICATIONS_IN_FLIGHT_BYTES_MAX: usize = 256 << 10;
 
+/// From this many of them on, the link beats at the full rate.
+const PUBLICATIONS_BUSY_BYTES: usize = 16 << 10;
+
 /// One region's publisher and subscribers.
 #[derive(Debug)]
 pub struct PubSub {
@@ -160,6 +163,11 @@ impl PeerQueue {
         };
         self.in_flight_bytes += message.bytes();
         Some(message)
+    }
+
+    /// Returns true if so much is in flight that heartbeats should confirm it soon.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.in_flight_bytes >= PUBLICATIONS_BUSY_BYTES
     }
 
     /// Records a heartbeat, and the send time of the latest one that the peer has answered.

@@ -333,6 +333,10 @@ impl SendHalf<'_> {
                 }
                 Some(message) = self.publications.next() => {
                     self.write(outbound, &Frame::Publication(message)).await?;
+                    // Redis listeners report every second, which must leave the link idle.
+                    if !self.publications.is_busy() {
+                        continue;
+                    }
                     None
                 }
             };

@@ -1,8 +1,9 @@
-//! These tests show that the fewer and shorter heartbeats of a large cluster break no promise.
+//! These tests show that fewer and shorter heartbeats break no promise.
 
 use core::time::Duration;
 
 use tombolo_causality::Session;
+use tombolo_protocol::Publication;
 use tombolo_region::{Client, ClientContext, Guarantees, LinkState};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::{Acks, Consistency, Key, LeaderFollower, Strategy};
@@ -10,7 +11,7 @@ use tombolo_replication::{Acks, Consistency, Key, LeaderFollower, Strategy};
 use crate::test_cluster::{Cluster, TABLE};
 use crate::{WorldPlan, run};
 
-/// The smallest cluster to which the rules apply.
+/// The smallest cluster whose heartbeats pass on vectors in turn.
 const REGIONS: usize = 6;
 const LINKS: u64 = 30;
 
@@ -52,14 +53,33 @@ fn idle_links_beat_a_third_as_often_until_a_write() {
 }
 
 #[test]
+fn links_of_three_regions_stay_idle_beside_small_publications() {
+    let mut cluster = Cluster::start(3, 1);
+    let publish = |cluster: &Cluster, bytes| {
+        let region = cluster.regions[0].clone();
+        let message = Publication { channel: vec![0], payload: vec![0; bytes] };
+        cluster.run_all([(0, async move { region.peers().pubsub().publish(&message) })]);
+    };
+    cluster.wait(2_000);
+    publish(&cluster, 100);
+    assert_eq!(heartbeats_in_600_ms(&mut cluster), 2 * 6);
+    publish(&cluster, 16 << 10);
+    cluster.wait(10);
+    assert_eq!(heartbeats_in_600_ms(&mut cluster), 6 * 2 + 2 * 4);
+}
+
+#[test]
 fn an_idle_link_shows_a_silent_peer_in_time() {
-    let cluster = idle_cluster();
-    cluster.set_cuts(|from, _| from == 1);
-    cluster.wait(1_100);
-    let links = cluster.links(0);
-    assert!(links[0].state == LinkState::Down && links[0].inbound_lag_ms > 1_000, "{links:?}");
-    assert!(links[1..].iter().all(|it| it.state == LinkState::Up && it.inbound_lag_ms < 500));
-    assert!(!serves_bounded_read(&cluster, 1_000));
+    for regions in [3, REGIONS] {
+        let cluster = Cluster::start(regions, 1);
+        cluster.wait(2_000);
+        cluster.set_cuts(|from, _| from == 1);
+        cluster.wait(1_100);
+        let links = cluster.links(0);
+        assert!(links[0].state == LinkState::Down && links[0].inbound_lag_ms > 1_000, "{links:?}");
+        assert!(links[1..].iter().all(|it| it.state == LinkState::Up && it.inbound_lag_ms < 500));
+        assert!(!serves_bounded_read(&cluster, 1_000));
+    }
 }
 
 #[test]
@@ -68,9 +88,11 @@ fn a_bounded_read_wakes_idle_links_and_waits_for_their_answers() {
     for phase_ms in [0, 150] {
         let mut cluster = idle_cluster();
         cluster.wait(phase_ms);
-        assert!(cluster.links(0).iter().all(|link| link.rtt_ms < Some(240.0)));
+        // The longest round trip with its jitter, and one interval of heartbeats, fit into the bound.
+        let links = cluster.links(0);
+        assert!(links.iter().all(|link| link.rtt_ms < Some(245.0)), "{links:?}");
         for _ in 0..20 {
-            assert!(serves_bounded_read(&cluster, 340));
+            assert!(serves_bounded_read(&cluster, 345));
             cluster.wait(35);
         }
         assert_eq!(heartbeats_in_600_ms(&mut cluster), 6 * 5 + 2 * (LINKS - 5));

@@ -1,6 +1,6 @@
 //! The cadence holds all that the heartbeats of a region's links have in common.
 //!
-//! A wake-up costs more than a frame. So idle links and periodic checks share the ticks of the agreement.
+//! A wake-up costs more than a frame. So heartbeats and periodic checks share the ticks of the agreement.
 //! Bounded reads and quick failovers depend on frequent heartbeats, and keep the links at the full rate.
 
 use core::time::Duration;

@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use tokio::time::{Interval, MissedTickBehavior, interval};
+use tokio::time::{Interval, interval};
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_replication::heartbeat::HeartbeatSchedule;
 
@@ -26,14 +26,12 @@ pub(super) struct HeartbeatTimer {
 impl HeartbeatTimer {
     pub(super) fn new(outbound: &OutboundConnection) -> Self {
         let links = Arc::clone(&outbound.links);
-        let mut ticks = interval(outbound.heartbeat);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let rank = links.all().partition_point(|link| link.peer < links.own());
         Self {
             schedule: HeartbeatSchedule::new(monotonic_ms(), ms(outbound.heartbeat), rank),
             woken: links.cadence.subscribe(),
             links,
-            ticks,
+            ticks: interval(outbound.heartbeat),
             silence_ms_max: ms(outbound.silence_max.min(outbound.identity_check / 2)),
             idle_ms: None,
         }
@@ -44,17 +42,15 @@ impl HeartbeatTimer {
         tokio::select! {
             biased;
             _ = self.ticks.tick() => {}
-            Ok(()) = self.woken.changed(), if self.idle_ms.is_some() => self.ticks.reset(),
+            Ok(()) = self.woken.changed(), if self.idle_ms.is_some() => {}
         }
         self.woken.mark_seen();
         let cadence = &self.links.cadence;
-        let peers = self.links.count();
         let silence_ms_max = self.silence_ms_max.min(cadence.silence_ms_max());
-        let idle_ms = self.schedule.idle_interval_ms(monotonic_ms(), peers, silence_ms_max);
+        let idle_ms = self.schedule.idle_interval_ms(monotonic_ms(), silence_ms_max);
         self.idle_ms = idle_ms.filter(|_| cadence.try_idle());
-        if let Some(idle_ms) = self.idle_ms {
-            self.ticks.reset_at(cadence.next_tick(Duration::from_millis(idle_ms)));
-        }
+        let period = self.idle_ms.map_or(self.ticks.period(), Duration::from_millis);
+        self.ticks.reset_at(cadence.next_tick(period));
     }
 
     /// Returns to the full rate.
