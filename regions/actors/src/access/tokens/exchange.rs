@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use tokio::time::{sleep, timeout};
+use tokio::time::{sleep_until, timeout};
 use tombolo_causality::RegionId;
 use tombolo_protocol::{TokenReply, TokenRequest};
 use tombolo_replication::access::{PeerTokens, Token, TokenPull};
@@ -21,8 +21,8 @@ use crate::peers::forwarding::{
 };
 use crate::peers::links::Link;
 
-/// The pause between two pulls from a peer that has nothing more.
-const PULL_INTERVAL: Duration = Duration::from_millis(250);
+/// The interval of pulls from a peer that has nothing more. A revocation must pass two pulls within 2 s.
+const PULL_INTERVAL: Duration = Duration::from_millis(600);
 
 /// The timeout for a page of tokens, which may be large.
 const PULL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -44,7 +44,7 @@ impl Tokens {
                 }
             }
             self.check_outdated();
-            sleep(PULL_INTERVAL).await;
+            sleep_until(self.links.cadence.next_tick(PULL_INTERVAL)).await;
         }
     }
 
@@ -77,7 +77,7 @@ impl Tokens {
                 None => PeerTokens::Missing,
             };
             self.record(link.peer, result);
-            sleep(PULL_INTERVAL).await;
+            sleep_until(self.links.cadence.next_tick(PULL_INTERVAL)).await;
         }
     }
 

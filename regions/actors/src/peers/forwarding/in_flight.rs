@@ -35,8 +35,8 @@ pub(super) struct InFlight<'a> {
     last_request: u64,
     /// The highest number that the peer has answered. It has read all requests up to that one.
     last_answered: u64,
-    /// The number of the latest health check.
-    last_check: Option<u64>,
+    /// True if the connection is new, or a request that counts for a breaker has followed the last health check.
+    needs_check: bool,
     requests: BTreeMap<u64, SentRequest>,
     /// The number of the unanswered health check, and when it was sent.
     check: Option<(u64, u64)>,
@@ -54,7 +54,7 @@ impl<'a> InFlight<'a> {
             slow_ms,
             last_request: 0,
             last_answered: 0,
-            last_check: None,
+            needs_check: true,
             requests,
             check: None,
             transfer_at_ms: 0,
@@ -72,6 +72,7 @@ impl<'a> InFlight<'a> {
             return None;
         }
         self.last_request += 1;
+        self.needs_check |= caller.feeds_breaker();
         let request = self.last_request;
         let timeout_ms = ms(timeout);
         let upload_ms = (body.len() / PROGRESS_BYTES) as u64 * self.slow_ms;
@@ -92,7 +93,7 @@ impl<'a> InFlight<'a> {
             return None;
         }
         self.last_request += 1;
-        self.last_check = Some(self.last_request);
+        self.needs_check = false;
         self.check = Some((self.last_request, now_ms));
         self.breakers.update_both(|breaker| breaker.check_sent(now_ms));
         Some(Forward {
@@ -182,10 +183,9 @@ impl<'a> InFlight<'a> {
         self.read_bytes > 0
     }
 
-    /// Returns true if no request followed the last health check, none is in flight, and both breakers are
-    /// closed.
+    /// Returns true if no health check is needed, no request is in flight, and both breakers are closed.
     fn is_idle(&self) -> bool {
-        self.last_check == Some(self.last_request)
+        !self.needs_check
             && self.requests.is_empty()
             && RequestPath::ALL.iter().all(|path| self.breakers.reason(*path).is_none())
     }

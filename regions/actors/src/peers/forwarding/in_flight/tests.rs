@@ -6,6 +6,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use tombolo_causality::RegionId;
+use tombolo_protocol::TokenRequest;
 use tombolo_replication::circuit_breaker::{BreakerState, FAILURES_MAX};
 
 use super::*;
@@ -114,6 +115,30 @@ async fn an_idle_connection_is_checked_again_with_its_next_request() {
     assert_eq!(in_flight.send_check(250), None);
     send(&mut in_flight, "PUT", 60_000, 0);
     assert!(in_flight.send_check(500).is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pull_of_tokens_causes_a_check_only_while_it_is_unanswered() {
+    let breakers = Arc::new(breakers());
+    let (forwarder, mut jobs) = Forwarder::new(1, Arc::clone(&breakers));
+    let mut in_flight = InFlight::new(&breakers, SLOW_MS);
+    let check = in_flight.send_check(0).unwrap().request;
+    in_flight.receive(1, 1, answer(check, 204));
+    for is_answered in [true, false] {
+        let mut asked = pin!(forwarder.forward_unjudged(ForwardRequest {
+            method: TokenRequest::METHOD.to_owned(),
+            target: String::new(),
+            headers: Vec::new(),
+            body: Vec::new(),
+            timeout: Duration::from_millis(SLOW_MS),
+        }));
+        assert!(asked.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+        let request = in_flight.send(2, jobs.try_recv().unwrap()).unwrap().request;
+        if is_answered {
+            in_flight.receive(2, 1, answer(request, 200));
+        }
+        assert_eq!(in_flight.send_check(250).is_none(), is_answered);
+    }
 }
 
 #[tokio::test(start_paused = true)]
