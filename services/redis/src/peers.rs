@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, Sleep, sleep};
 use tombolo_causality::{CollectFew as _, RegionId};
 use tombolo_protocol::{
     ChannelDigest, ListenerReport, ListenerStatus, Publication, SentinelStatus,
@@ -30,6 +30,9 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The time between two looks at the links and at this region's readiness.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The same time, until a client asks some region's sentinel for a master.
+const IDLE_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The time in which changes gather after a report. It leaves most of the link's share to messages.
 const GATHERING: Duration = Duration::from_millis(50);
@@ -226,13 +229,22 @@ impl ServerState {
                 report.sentinel = upgraded.contains(&region).then(|| sentinel.clone());
                 self.send_report(region, &report);
             }
-            sleep(GATHERING).await;
+            let gathering = sleep(GATHERING);
             tokio::select! {
                 biased;
                 () = self.peers.changed.notified() => {}
-                () = sleep(CHECK_INTERVAL) => {}
+                () = self.next_check() => {}
             }
+            gathering.await;
         }
+    }
+
+    /// Waits for the next look at the links and at this region's readiness.
+    pub(crate) fn next_check(&self) -> Sleep {
+        // A pause of half the silence would look like a frozen process.
+        let idle = self.region.settings().replication.silence_max / 4;
+        let idle = idle.clamp(CHECK_INTERVAL, IDLE_CHECK_INTERVAL);
+        self.region.tick(if self.is_sentinel_used() { CHECK_INTERVAL } else { idle })
     }
 
     /// Follows the links and the members. Returns true if a link has begun to work.

@@ -129,6 +129,11 @@ impl ServerState {
         }
     }
 
+    /// Returns true if a client has asked any region for a master.
+    pub(crate) fn is_sentinel_used(&self) -> bool {
+        self.sentinel.is_used.load(Ordering::Relaxed) || self.peers.is_sentinel_used()
+    }
+
     /// Returns the subscriptions of a client's listener.
     pub(crate) fn channels_of(&self, client: &ClientEntry) -> &Channels {
         if client.socket.is_to_sentinel() { &self.sentinel.channels } else { &self.channels }

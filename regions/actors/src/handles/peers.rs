@@ -12,7 +12,7 @@ mod staleness;
 use core::time::Duration;
 use std::sync::{Arc, Weak};
 
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, Sleep, sleep, sleep_until};
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_memory::{PoolPermit, PoolRefusal, UserId};
 use tombolo_replication::Membership;
@@ -48,6 +48,11 @@ impl<'a> Peers<'a> {
     /// Returns the number of requests that wait for other regions.
     pub fn waiting_requests(self) -> usize {
         self.0.request_pools.waiting.used()
+    }
+
+    /// Waits for the region's next tick of this `period`. Periodic tasks that use it share their wake-ups.
+    pub fn tick(self, period: Duration) -> Sleep {
+        sleep_until(self.0.links.cadence.next_tick(period))
     }
 
     /// Creates a router for a request that waits up to `wait` for the changes in `required`.

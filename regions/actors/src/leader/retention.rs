@@ -1,10 +1,11 @@
-//! The retention actor periodically releases journal segments that are no longer needed or exceed the size
+//! The retention task periodically releases journal segments that are no longer needed or exceed the size
 //! limit.
 
 use core::time::Duration;
 use std::sync::Arc;
 
-use actix::prelude::*;
+use actix::Addr;
+use tokio::time::sleep_until;
 use tombolo_causality::VersionVector;
 use tombolo_protocol::decode_position;
 use tombolo_replication::retention::{JournalProgress, Segment, release_before};
@@ -22,7 +23,7 @@ use crate::status::transfer_status::TransferStatus;
 const INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
-pub(crate) struct RetentionActor {
+pub(crate) struct JournalRetention {
     pub(crate) reader: JournalReader,
     pub(crate) leader: Addr<LeaderActor>,
     pub(crate) links: Arc<Links>,
@@ -35,7 +36,15 @@ pub(crate) struct RetentionActor {
     pub(crate) transfer: Arc<TransferStatus>,
 }
 
-impl RetentionActor {
+impl JournalRetention {
+    /// Runs until its thread ends.
+    pub(crate) async fn run(self) {
+        loop {
+            sleep_until(self.links.cadence.next_tick(INTERVAL)).await;
+            self.release();
+        }
+    }
+
     fn release(&self) {
         let segments = self.reader.segments();
         let now_ms = monotonic_ms();
@@ -97,13 +106,5 @@ impl RetentionActor {
                 progress.needs_snapshot = true;
             }
         }
-    }
-}
-
-impl Actor for RetentionActor {
-    type Context = Context<Self>;
-
-    fn started(&mut self, ctx: &mut Self::Context) {
-        ctx.run_interval(INTERVAL, |actor, _| actor.release());
     }
 }

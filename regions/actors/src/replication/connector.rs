@@ -49,6 +49,7 @@ impl LinkConnector {
             cluster: self.cluster.clone(),
             own: self.own,
             link: Arc::clone(link),
+            links: Arc::clone(&self.links),
             jobs,
             dial_timeout: self.settings.dial_timeout,
             silence_max: self.settings.silence_max,

@@ -12,7 +12,7 @@ use core::ops::Range;
 use core::time::Duration;
 use std::sync::Arc;
 
-use tokio::time::Instant;
+use tokio::time::{Instant, Sleep};
 use tombolo_actors::{ForwardHandler, Impairment, PubSub, RequestError, SubmitError, TableError};
 use tombolo_causality::{Dot, RegionId, ReplicaId, StartTags, VersionVector};
 use tombolo_memory::{Account, MemoryBudget, PoolPermit, UserId};
@@ -158,6 +158,10 @@ impl RestrictedRegion {
 
     pub fn pubsub(&self) -> &PubSub {
         self.0.peers().pubsub()
+    }
+
+    pub fn tick(&self, period: Duration) -> Sleep {
+        self.0.peers().tick(period)
     }
 
     pub fn is_ready(&self) -> bool {

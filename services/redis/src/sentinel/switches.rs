@@ -1,17 +1,15 @@
 //! A client that has found its master asks no sentinel again. It must be told of a new one, or lose its connection.
 
-use core::sync::atomic::Ordering;
 use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use tombolo_causality::RegionId;
 use tombolo_redis_executor::channel::SWITCH_MASTER;
 use tombolo_resp::Reply;
 
 use super::Master;
-use crate::peers::CHECK_INTERVAL;
 use crate::{ServerState, lock};
 
 /// A region keeps its clients if it is ready again within this time.
@@ -37,7 +35,7 @@ impl ServerState {
                     self.announce_switch(named.as_str(), &old, &new);
                 }
             }
-            sleep(CHECK_INTERVAL).await;
+            self.next_check().await;
         }
     }
 
@@ -57,11 +55,11 @@ impl ServerState {
                 }
             } else if !others.is_empty()
                 && last_ready.take_if(|at| at.elapsed() >= GRACE).is_some()
-                && (self.sentinel.is_used.load(Ordering::Relaxed) || self.peers.is_sentinel_used())
+                && self.is_sentinel_used()
             {
                 self.close_clients();
             }
-            sleep(CHECK_INTERVAL).await;
+            self.next_check().await;
         }
     }
 

@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use tokio::time::sleep;
+use tokio::time::{sleep, sleep_until};
 use tombolo_storage::audit::AuditKind;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{StorageError, token_file, with_causes};
@@ -58,7 +58,7 @@ impl Tokens {
                 tracing::error!(error = with_causes(error), "cannot take over a pending token");
             }
             has_failed = taken.is_err();
-            sleep(INTERVAL).await;
+            sleep_until(self.links.cadence.next_tick(INTERVAL)).await;
         }
     }
 

@@ -8,7 +8,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use tokio::sync::mpsc;
-use tokio::time::{MissedTickBehavior, interval, sleep};
+use tokio::time::{interval, sleep, sleep_until};
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, Purpose};
 use tombolo_replication::circuit_breaker::{BreakerFault, Cause};
@@ -19,7 +19,7 @@ use crate::host::clock::{monotonic_ms, ms};
 use crate::host::supervisor::spawn;
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter};
 use crate::peers::handshake::{dial, hello};
-use crate::peers::links::{ForwardJob, Link};
+use crate::peers::links::{ForwardJob, Link, Links};
 
 /// The longest silence allowed within a frame.
 pub(super) const IDLE_MAX: Duration = Duration::from_secs(30);
@@ -35,6 +35,7 @@ pub(crate) struct ForwardClient {
     pub(crate) cluster: String,
     pub(crate) own: ReplicaId,
     pub(crate) link: Arc<Link>,
+    pub(crate) links: Arc<Links>,
     pub(crate) jobs: mpsc::Receiver<ForwardJob>,
     pub(crate) dial_timeout: Duration,
     /// A probe or a health check that takes longer is slow.
@@ -109,6 +110,7 @@ impl ForwardClient {
         writer: FrameWriter,
     ) {
         let link = Arc::clone(&self.link);
+        let links = Arc::clone(&self.links);
         let frame_bytes_max = self.frame_bytes_max;
         let read_bytes = reader.bytes_read();
         let in_flight = InFlight::new(&link.breakers, ms(self.silence_max));
@@ -119,7 +121,7 @@ impl ForwardClient {
             ended = receive(&link, reader, frame_bytes_max, &in_flight) => ended,
             () = wait_for_silence(&link) => ConnectionError::Silent,
             ended = self.send(first, writer, &in_flight) => ended,
-            () = wait_for_stall(&in_flight, &read_bytes) => ConnectionError::Silent,
+            () = wait_for_stall(&links, &in_flight, &read_bytes) => ConnectionError::Silent,
         };
         tracing::debug!(peer = %link.peer, reason = %ended, "forwarding connection closed");
         // A working connection that breaks once is not yet a fault: the next attempt decides.
@@ -137,7 +139,6 @@ impl ForwardClient {
         in_flight: &RefCell<InFlight<'_>>,
     ) -> ConnectionError {
         let mut checks = interval(CHECK_INTERVAL);
-        checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut outdated = writer.outdated();
         let mut is_outdated = false;
         let mut next = first.and_then(|job| in_flight.borrow_mut().send(monotonic_ms(), job));
@@ -155,6 +156,7 @@ impl ForwardClient {
                     None
                 }
                 _ = checks.tick() => {
+                    checks.reset_at(self.links.cadence.next_tick(checks.period()));
                     // The peer stops reading this connection when the next one arrives.
                     if is_outdated && in_flight.borrow().have_all_arrived() {
                         break;
@@ -179,7 +181,8 @@ impl ForwardClient {
         let jobs = core::mem::replace(&mut self.jobs, mpsc::channel(1).1);
         let cluster = self.cluster.clone();
         let link = Arc::clone(&self.link);
-        spawn(Self { cluster, link, jobs, ..*self }.run_from(true));
+        let links = Arc::clone(&self.links);
+        spawn(Self { cluster, link, links, jobs, ..*self }.run_from(true));
     }
 }
 
@@ -210,9 +213,9 @@ async fn receive(
 }
 
 /// Runs the timers of the requests in flight. Ends when the connection has stalled.
-async fn wait_for_stall(in_flight: &RefCell<InFlight<'_>>, read_bytes: &Cell<u64>) {
+async fn wait_for_stall(links: &Links, in_flight: &RefCell<InFlight<'_>>, read_bytes: &Cell<u64>) {
     while !in_flight.borrow().is_stalled(monotonic_ms()) {
-        sleep(CHECK_INTERVAL).await;
+        sleep_until(links.cadence.next_tick(CHECK_INTERVAL)).await;
         in_flight.borrow_mut().tick(monotonic_ms(), read_bytes.get());
     }
 }

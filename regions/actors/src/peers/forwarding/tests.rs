@@ -96,13 +96,15 @@ async fn with_peer<T>(bytes: usize, test: impl AsyncFnOnce(&Forwarder, &Breakers
     let (own, peer) = (replica("a"), replica("b"));
     let socket = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
     let address = ("127.0.0.1".to_owned(), socket.local_addr().unwrap().port());
-    let link = Links::plain(own.region).add(peer.region, address.clone(), None, false);
+    let links = Arc::new(Links::plain(own.region));
+    let link = links.add(peer.region, address.clone(), None, false);
     let breakers = Arc::clone(&link.breakers);
     let (forwarder, jobs) = Forwarder::new(2, Arc::clone(&breakers));
     let client = ForwardClient {
         cluster: "test".to_owned(),
         own,
         link,
+        links,
         jobs,
         dial_timeout: TIMEOUT,
         silence_max: TIMEOUT,

@@ -7,7 +7,6 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tokio::time::sleep;
 use tombolo_causality::{CollectFew as _, RegionId};
 use tombolo_region::{LinkState, Region};
 use tombolo_replication::Catalog;
@@ -33,7 +32,7 @@ pub(crate) async fn record(region: &Region, log: &EventLog) {
     let mut sample = ClusterSample::read(region);
     let mut catalog = Arc::clone(region.data().view().catalog());
     loop {
-        sleep(INTERVAL).await;
+        region.peers().tick(INTERVAL).await;
         let before = core::mem::replace(&mut sample, ClusterSample::read(region));
         log.record(
             region.data().now_ms(),

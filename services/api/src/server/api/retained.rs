@@ -5,7 +5,6 @@
 
 use core::time::Duration;
 
-use tokio::time::sleep;
 use tombolo_region::Region;
 
 /// The time between two updates of the charge.
@@ -23,7 +22,7 @@ pub(super) async fn charge(region: &Region) {
         region.fit_caches();
         let pinned_bytes = release_large_items(region);
         reservation.set(held_back + definition_bytes(region) + fixed_bytes + pinned_bytes);
-        sleep(INTERVAL).await;
+        region.peers().tick(INTERVAL).await;
     }
 }
 

@@ -96,7 +96,7 @@ impl Api {
         let region = &self.cx().region;
         let mut located = BTreeSet::new();
         loop {
-            sleep(INTERVAL).await;
+            region.peers().tick(INTERVAL).await;
             for link in region.cluster().links() {
                 if !matches!(link.state, LinkState::Up | LinkState::Lagging) {
                     located.remove(&link.peer);
