@@ -58,6 +58,19 @@ pub(crate) fn fit(settings: &mut Settings, config: Option<&Path>) {
     }
 }
 
+/// Takes no further huge pages, unless the operator has chosen. Call it before a further space starts.
+///
+/// A space has seven threads, and each keeps a nearly empty page for every size of allocation. Huge pages make
+/// all of these resident.
+pub(crate) fn avoid_huge_pages() {
+    #[cfg(target_os = "linux")]
+    if env::var_os("MIMALLOC_ALLOW_THP").is_none()
+        && let Err(error) = rustix::thread::disable_transparent_huge_pages(true)
+    {
+        tracing::warn!(%error, "cannot turn off huge pages; each space takes more memory");
+    }
+}
+
 /// Executes the program again with the options that its environment lacks. mimalloc reads them before
 /// `main`, and has no safe call to set them.
 fn configure_allocator(config: Option<&Path>, bound: usize) -> io::Result<()> {
