@@ -155,8 +155,12 @@ impl Crdt for DocumentState {
     }
 
     fn apply(&mut self, header: &DeltaHeader<'_>, delta: &DocumentDelta) {
+        let keeps_indexes = self.tree.only_updates_values(&delta.touched);
         self.tree.cells.apply(header, &delta.touched);
         self.live.write(header, delta.exists.then_some(()));
+        if keeps_indexes {
+            return;
+        }
         let mut done: Option<Path> = None;
         for path in delta.touched.keys() {
             if !done.as_ref().is_some_and(|done| done.contains(path)) {

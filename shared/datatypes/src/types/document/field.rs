@@ -16,7 +16,7 @@ use tombolo_causality::Dot;
 use super::losses::within;
 use super::write::sorted;
 use super::{FieldKind, FieldWrite, Step, Tree};
-use crate::{CellEntry, Live, Path};
+use crate::{CellDelta, CellDeltas, CellEntry, Live, Path};
 
 /// A cell with all that the fields above it decide. The cell need not exist.
 #[derive(Clone)]
@@ -126,6 +126,18 @@ impl Tree {
     /// Returns the cell with the tombstones of the field at `path`.
     pub(super) fn tombstones(&self, path: &Path) -> Option<&Live<FieldWrite>> {
         if self.cells.has_tombstones() { self.cells.get(&path.deletions()) } else { None }
+    }
+
+    /// True if each of the writes replaces the only write of a visible, plain value with another. That hides no
+    /// write and changes no conflict, so it needs no [`Self::reindex`].
+    pub(super) fn only_updates_values(&self, touched: &CellDeltas<FieldWrite>) -> bool {
+        let is_plain = |write: &FieldWrite| matches!(write.kind, FieldKind::Value(_));
+        let is_update = |(path, touch): (&Path, &CellDelta<FieldWrite>)| {
+            let held = self.cells.get(path).and_then(Live::sole);
+            held.is_some_and(|held| is_plain(&held.value) && touch.replaced == [held.dot])
+                && touch.content.as_ref().is_some_and(is_plain)
+        };
+        self.hidden.len() == 0 && !self.cells.has_tombstones() && touched.iter().all(is_update)
     }
 
     /// Finds the hidden writes and the conflicts at and beneath `path` again.

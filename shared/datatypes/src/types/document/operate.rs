@@ -90,6 +90,10 @@ impl<'a> DeltaBuilder<'a> {
                         listed.push(member.field.path);
                     }
                 }
+                // The object has no cells but its own and those of the listed members.
+                if self.tree.subtree(&field.path).nth(1 + listed.len()).is_none() {
+                    return Ok(());
+                }
                 listed.sort_unstable();
                 let is_listed =
                     |path: &Path| listed.binary_search_by(|it| (**it).cmp(path)).is_ok();
