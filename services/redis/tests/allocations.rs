@@ -43,9 +43,16 @@ fn pipeline(command: &str, length: usize) -> String {
     (0..length).map(encode).collect()
 }
 
-fn http(target: &str, body: &str) -> String {
-    let headers = "host: localhost\r\ncontent-type: application/json";
+fn http(target: &str, further_headers: &str, body: &str) -> String {
+    let headers = format!("host: localhost\r\ncontent-type: application/json{further_headers}");
     format!("{target} HTTP/1.1\r\n{headers}\r\ncontent-length: {}\r\n\r\n{body}", body.len())
+}
+
+/// Returns a `PUT` with a new idempotency key, which changes an indexed field and one other of four.
+fn order(round: usize) -> String {
+    let body =
+        format!(r#"{{"customer":"c7","status":"s{round}","total":{round},"note":"fragile"}}"#);
+    http("PUT /v1/tables/orders/items/o1", &format!("\r\nidempotency-key: {round:032}"), &body)
 }
 
 fn batch(length: usize) -> String {
@@ -64,12 +71,12 @@ fn is_whole_response(response: &str) -> bool {
 /// Returns the fewest allocations that an exchange has taken. The client makes none.
 async fn allocations(
     client: &mut TcpStream,
-    request: &str,
+    request: impl Fn(usize) -> String,
     is_whole: impl Fn(&str) -> bool,
 ) -> usize {
     let mut reply = Vec::with_capacity(1 << 20);
     let mut fewest = usize::MAX;
-    for _ in 0..ROUNDS {
+    for request in (0..ROUNDS).map(request) {
         reply.clear();
         let before = ALLOCATOR.stats();
         client.write_all(request.as_bytes()).await.unwrap();
@@ -107,25 +114,26 @@ async fn each_path_stays_within_its_allocations() {
             assert!(!replies.contains('-'), "{replies}");
             replies.matches(reply_end).count() == length
         };
-        let count = allocations(&mut client, &pipeline(command, length), is_whole).await;
+        let count = allocations(&mut client, |_| pipeline(command, length), is_whole).await;
         counts.push((command, count, bound));
     }
 
     client = TcpStream::connect(api_address).await.unwrap();
-    allocations(
-        &mut client,
-        &http("PUT /v1/tables/t", r#"{"type":"register"}"#),
-        is_whole_response,
-    )
-    .await;
+    for (target, definition) in [
+        ("PUT /v1/tables/t", r#"{"type":"register"}"#),
+        ("PUT /v1/tables/orders", r#"{"type":"document","indexes":{"i":{"fields":["/status"]}}}"#),
+    ] {
+        allocations(&mut client, |_| http(target, "", definition), is_whole_response).await;
+    }
     for (target, body, bound) in [
         ("PUT /v1/tables/t/items/k", r#"{"n":1}"#, 56),
         ("GET /v1/tables/t/items/k", "", 18),
         ("POST /v1/batch", &batch(100), 1_140),
     ] {
-        let count = allocations(&mut client, &http(target, body), is_whole_response).await;
+        let count = allocations(&mut client, |_| http(target, "", body), is_whole_response).await;
         counts.push((target, count, bound));
     }
+    counts.push(("an order", allocations(&mut client, order, is_whole_response).await, 90));
 
     drop(client);
     servers.stop().await.unwrap();
