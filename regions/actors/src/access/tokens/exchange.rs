@@ -1,4 +1,4 @@
-//! Regions push a changed token to all peers, and pull each peer's changes four times a second.
+//! Regions push a changed token to all peers, and pull each peer's changes every 600 ms.
 //!
 //! Pulling passes on what a peer has heard from others, so a revocation gets around a cut link. Both use the
 //! forwarding connection, on the path of probes, so neither waits behind a backlog or behind clients.
