@@ -163,7 +163,13 @@ impl HttpReply {
 fn exchange(connection: &mut BufferedStream, head: &str, body: &[u8]) -> io::Result<HttpReply> {
     // Write once, so that a short request is one packet.
     connection.get_mut().write_all(&[head.as_bytes(), body].concat())?;
-    let (head, bytes) = read_message(connection)?;
+    let (head, mut bytes) = read_message(connection)?;
+    // A region sends even a short answer in chunks if it is slow to make. An event stream has no end to wait for.
+    if header(&head, "transfer-encoding") == Some("chunked")
+        && header(&head, "content-type") != Some("text/event-stream")
+    {
+        bytes = read_chunks(connection)?;
+    }
     let status = head.get(9..12).and_then(|digits| digits.parse().ok());
     let status = status.ok_or_else(|| io::Error::other(head.clone()))?;
     let body = serde_json::from_slice(&bytes).unwrap_or_default();
@@ -190,6 +196,22 @@ pub fn read_message(reader: &mut impl BufRead) -> io::Result<(String, Vec<u8>)> 
     Ok((head, body))
 }
 
+/// Reads a chunked body that has no extensions or trailers (RFC 9112, section 7.1).
+fn read_chunks(reader: &mut impl BufRead) -> io::Result<Vec<u8>> {
+    let mut body = Vec::new();
+    loop {
+        let mut line = String::new();
+        reader.read_line(&mut line)?;
+        let length = usize::from_str_radix(line.trim_end(), 16).map_err(io::Error::other)?;
+        let mut chunk = vec![0; length + "\r\n".len()];
+        reader.read_exact(&mut chunk)?;
+        if length == 0 {
+            return Ok(body);
+        }
+        body.extend(&chunk[..length]);
+    }
+}
+
 fn header<'a>(head: &'a str, name: &str) -> Option<&'a str> {
     head.lines().find_map(|line| {
         let (key, value) = line.split_once(':')?;
@@ -206,4 +228,21 @@ pub fn escaped(text: &str) -> String {
         _ => format!("%{byte:02X}"),
     };
     text.bytes().map(escape).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_chunked_body_is_read_to_its_end_and_no_further() {
+        let body = "2\r\nab\r\nA\r\n0\r\n\r\n12345\r\n0\r\n\r\n";
+        let sent = format!("{body}next");
+        let mut rest = sent.as_bytes();
+        assert_eq!(read_chunks(&mut rest).unwrap(), b"ab0\r\n\r\n12345");
+        assert_eq!(rest, b"next");
+        for end in 0..body.len() {
+            assert!(read_chunks(&mut &body.as_bytes()[..end]).is_err(), "{end}");
+        }
+    }
 }
