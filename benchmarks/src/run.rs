@@ -84,7 +84,7 @@ impl<B: Benchmark> BenchCommand<B> {
     /// value holds any measurement error.
     pub(crate) async fn run(&self, name: &str, title: &str) -> anyhow::Result<FinishedRun> {
         if cfg!(debug_assertions) && !self.smoke {
-            bail!("cannot measure with a debug build; run with --profile dist");
+            bail!("cannot measure with a debug build; run with --release");
         }
         self.json.as_deref().map_or(Ok(()), check_file)?;
         let binary = Binary::find(self.binary.as_deref())?;

@@ -64,7 +64,8 @@ pub(super) fn text(
          `timeout_ms={WRITE_TIMEOUT_MS}`. A lost region is cut off, killed {} ms later, and finally restarted on its disk.\n\n\
          This command writes the page and checks the conclusions against its figures. It also prints the full\n\
          tables, with every read level and every region:\n\n\
-         ```sh\ncargo build --profile dist && cargo run --profile dist -p tombolo-benchmarks -- strategies\n```\n\n\
+         ```sh\ncargo build --release\n\
+         cargo run --release -p tombolo-benchmarks -- strategies --binary target/release/tombolo\n```\n\n\
          {}\n",
         PAUSE.as_millis(),
         ISOLATION.as_millis(),
