@@ -175,7 +175,8 @@ impl NodeGroup {
 }
 
 async fn holder(node: &BenchRegion, prefix: &str) -> anyhow::Result<SocketAddr> {
-    let region = node.get(&format!("{prefix}/v1/region")).await?;
+    let path = format!("{prefix}/v1/region");
+    let region = retry(RETRY_INTERVAL, TIMEOUT, async || node.get(&path).await).await?;
     Ok(region["nodes"][0]["address"].as_str().context("the holder has no address")?.parse()?)
 }
 

@@ -16,7 +16,7 @@ use crate::http::AsyncStream;
 /// The initial capacity of the receive buffer.
 const RECEIVE_BYTES: usize = 4 << 10;
 const ANSWER_BYTES_MAX: usize = 16 << 20;
-const OVERLOAD_PAUSE: Duration = Duration::from_millis(100);
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
 const ATTEMPTS_MAX: u32 = 3_000;
 
 /// One connection to a store. It is unusable after an error or a cancellation.
@@ -33,10 +33,10 @@ pub(crate) struct StoreClient {
 #[error("the connection was lost")]
 pub(super) struct StoreDisconnected;
 
-/// The server asks its clients to slow down.
+/// The server refused the request, and asks for it again later.
 #[derive(Debug, thiserror::Error)]
-#[error("the server is overloaded")]
-pub(super) struct StoreOverloaded;
+#[error("the server is overloaded, or a node is taking over")]
+pub(super) struct StoreBusy;
 
 impl StoreClient {
     /// Connects with `TCP_NODELAY` and performs the handshake.
@@ -65,26 +65,19 @@ impl StoreClient {
         self.put_all(&[(key, stamp)]).await
     }
 
-    /// Writes items in one request, and repeats it while the store is overloaded.
+    /// Writes items in one request.
     pub(crate) async fn put_all(
         &mut self,
         writes: &[(KeyNumber, WriteNumber)],
     ) -> anyhow::Result<()> {
-        for _ in 0..ATTEMPTS_MAX {
-            let request = match *writes {
-                [(key, stamp)] => self.dialect.put(key, stamp),
-                _ => self.dialect.put_many(writes).context("the protocol has no batches")?,
-            };
-            self.stream.send(request).await.context(StoreDisconnected)?;
-            match self.receive().await {
-                Ok(answer) if answer.is_done => return Ok(()),
-                Ok(_) => bail!("a write failed: {}", String::from_utf8_lossy(&self.received)),
-                Err(error) if error.is::<StoreOverloaded>() => self.received.clear(),
-                Err(error) => return Err(error),
-            }
-            sleep(OVERLOAD_PAUSE).await;
+        let answer = self.call(|dialect| match *writes {
+            [(key, stamp)] => Ok(dialect.put(key, stamp)),
+            _ => dialect.put_many(writes).context("the protocol has no batches"),
+        });
+        if !answer.await?.is_done {
+            bail!("a write failed: {}", String::from_utf8_lossy(&self.received));
         }
-        bail!(StoreOverloaded)
+        Ok(())
     }
 
     /// Sends an encoded request, and returns the whole response. Fails unless it is a success.
@@ -114,9 +107,24 @@ impl StoreClient {
     }
 
     async fn read(&mut self, key: KeyNumber) -> anyhow::Result<StoreReply> {
-        let request = self.dialect.get(key);
-        self.stream.send(request).await.context(StoreDisconnected)?;
-        self.receive().await
+        self.call(|dialect| Ok(dialect.get(key))).await
+    }
+
+    /// Sends the request that `encode` returns, and repeats it while the store is busy.
+    async fn call(
+        &mut self,
+        encode: impl Fn(&mut dyn Dialect) -> anyhow::Result<&[u8]>,
+    ) -> anyhow::Result<StoreReply> {
+        for _ in 0..ATTEMPTS_MAX {
+            let request = encode(self.dialect.as_mut())?;
+            self.stream.send(request).await.context(StoreDisconnected)?;
+            match self.receive().await {
+                Err(error) if error.is::<StoreBusy>() => self.received.clear(),
+                answer => return answer,
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+        bail!(StoreBusy)
     }
 
     /// Receives the next complete response.

@@ -8,9 +8,12 @@ use serde_json::Value;
 
 use super::{Dialect, StoreReply};
 use crate::http::{self, ClientCredentials};
-use crate::load::client::StoreOverloaded;
+use crate::load::client::StoreBusy;
 use crate::load::request::{REQUEST_KEY, Template};
 use crate::load::{ITEMS_PATH, KeyNumber, WriteNumber, order, value};
+
+/// The manual tells clients to repeat a request that fails with one of these codes.
+const BUSY_CODES: [&str; 2] = [r#""code":"overloaded""#, r#""code":"starting""#];
 
 #[derive(Debug)]
 pub(super) struct TomboloDialect {
@@ -92,7 +95,7 @@ impl Dialect for TomboloDialect {
             None => answer.status() < 300,
         };
         if !is_done && answer.status() != 404 {
-            ensure!(count(r#""code":"overloaded""#) == 0, StoreOverloaded);
+            ensure!(BUSY_CODES.into_iter().all(|code| count(code) == 0), StoreBusy);
             answer.check()?;
         }
         Ok(Some(StoreReply { bytes: received.len(), is_done }))
@@ -189,7 +192,8 @@ mod tests {
         };
         assert!(answer("200").unwrap());
         assert!(!answer("412").unwrap());
-        assert!(answer(r#"503,"code":"overloaded""#).unwrap_err().is::<StoreOverloaded>());
+        assert!(answer(r#"503,"code":"overloaded""#).unwrap_err().is::<StoreBusy>());
+        assert!(answer(r#"503,"code":"starting""#).unwrap_err().is::<StoreBusy>());
     }
 
     #[test]
