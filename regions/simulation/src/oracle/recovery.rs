@@ -26,7 +26,9 @@ impl Oracle {
             let text = format!("{replica} had {seq} durable changes, but recovered {found}");
             return Err(Invariant::I1.violated(text));
         }
-        if !missing.is_empty() {
+        // A copy of the directory can bring the change back before any peer has noticed its loss.
+        let is_back = |dot: Dot| dot.replica.region == self.names[region] && vector.contains(&dot);
+        if !missing.is_empty() || (excused && self.noticeable_loss.is_some_and(is_back)) {
             self.noticeable_loss = None;
         }
         for (replica, seq) in missing {
