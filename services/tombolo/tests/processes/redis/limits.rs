@@ -73,16 +73,19 @@ fn a_collection_that_can_be_copied_can_be_renamed() {
         settings.items.item_bytes_max = 1 << 20;
         settings.items.redis_bytes_max = 8 << 20;
     });
+    cluster.at("a").await_protocol();
     let mut client = RespClient::to(cluster.at("a"));
     let mut field = 0;
     for bytes in [256 << 10, 32 << 10, 4 << 10, 512, 64] {
         loop {
             field += 1;
-            client.call(&format!("HSET h {field} {}", "x".repeat(bytes)));
-            if client.ask("COPY h copy") != "1" {
+            assert_eq!(client.ask(&format!("HSET h {field} {}", "x".repeat(bytes))), "1");
+            let copied = client.ask("COPY h copy");
+            if copied != "1" {
+                assert!(copied.starts_with("ERR the write would exceed"), "{copied}");
                 break;
             }
-            client.call("DEL copy");
+            assert_eq!(client.ask("DEL copy"), "1");
         }
         assert_eq!(client.ask(&format!("HDEL h {field}")), "1");
     }

@@ -74,7 +74,7 @@ fn after_a_rolling_restart_every_home_moves_back_and_no_write_has_failed() {
     let mut cluster = LocalCluster::start();
     let a = cluster.at("a");
     wait_for_voters(a, &["a", "b", "c"]);
-    await_protocol(a);
+    a.await_protocol();
     for (table, home) in TABLES.into_iter().zip(declared) {
         // Only the handovers move these tables.
         let strategy = json!({
@@ -108,16 +108,11 @@ fn after_a_rolling_restart_every_home_moves_back_and_no_write_has_failed() {
     assert_eq!(run(c, "failover --back", 0).trim(), "no table is away from its declared home");
 }
 
-fn await_protocol(region: &LocalRegion) {
-    let protocol = || region.call_admin("GET", "/v1/members").expect(200)["protocol"].as_u64();
-    eventually("the cluster records declarations", || protocol() >= Some(6));
-}
-
 #[test]
 fn only_a_named_home_or_a_removal_changes_the_declaration() {
     let mut cluster = LocalCluster::start();
     let a = cluster.at("a");
-    await_protocol(a);
+    a.await_protocol();
     a.define_with("t", "register", &home_at("a", "async"));
     run(a, "tables alter t --home b", 0);
     run(a, "failover t --to c", 0);
