@@ -77,10 +77,6 @@ impl Application<'_> {
             };
             let is_void = values(&now) != values(&item);
             if has_matched == is_void {
-                // A known issue: changes that were given up count as applied, so no cut voids them.
-                if has_matched && self.0.wait_until_quiet().await?.has_partial_streams {
-                    continue;
-                }
                 let verdict = if has_matched { "accepts" } else { "refuses" };
                 let version = &item.version;
                 let [now, then] = [&now, &item].map(values);
