@@ -166,7 +166,7 @@ const EXTRA_FAULTS: &[FaultKind] = &[
 ];
 
 /// The mixes of releases with which a swarm world begins. A separate generator draws one.
-const FIRST_PROTOCOLS: &[&[u8]] = &[&[4], &[4], &[5], &[4, 5, 6], &[4, 5], &[4, 6], &[5, 6]];
+const FIRST_PROTOCOLS: &[&[u8]] = &[&[5], &[5], &[6], &[5, 6, 7], &[5, 6], &[5, 7], &[6, 7]];
 
 /// The relative sizes of swarm worlds. Most are small, because many small worlds find more than a large one.
 const SIZES: &[u64] = &[1, 1, 1, 2, 4, 16];
@@ -192,7 +192,7 @@ impl WorldPlan {
             settle_ms_max: 300_000,
             faults: [BASE_FAULTS, EXTRA_FAULTS].concat(),
             fault_every_ms: 20_000,
-            first_protocols: &[4],
+            first_protocols: &[5],
             logs_events: false,
             mutant: None,
             weakening: None,

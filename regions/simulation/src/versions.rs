@@ -4,7 +4,7 @@
 //! processes negotiate another protocol, and some batches get a kind that the older version does not know.
 //! The wire translates both back for newer processes. Older ones receive them unchanged and refuse them.
 //!
-//! An earlier release exists only in its handshakes, which offer protocol 4 or 5. No process of it may meet
+//! An earlier release exists only in its handshakes, which offer an earlier protocol. No process of it may meet
 //! a catalog that records a later protocol.
 
 use std::collections::BTreeSet;

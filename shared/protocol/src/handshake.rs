@@ -214,11 +214,11 @@ mod tests {
     #[test]
     fn a_release_links_with_the_two_before_it_and_names_an_older_one() {
         let negotiate = |newest| Protocols::SUPPORTED.negotiate(&hello(newest, Purpose::Replicate));
-        assert_eq!([4, 5, 6, 7].map(negotiate), [4, 5, 6, 6].map(Ok));
-        for (protocol, release) in [(2, "0.1.0"), (3, "0.2.0")] {
+        assert_eq!([5, 6, 7, 8].map(negotiate), [5, 6, 7, 7].map(Ok));
+        for (protocol, release) in [(2, "0.1.0"), (3, "0.2.0"), (4, "0.3.0")] {
             let detail = format!(
-                "b runs release {release}, but 0.5.0 links only with 0.3.0 and later; upgrade the cluster \
-                 through 0.3.0, or stop all regions and upgrade them at once"
+                "b runs release {release}, but 0.6.0 links only with 0.4.0 and later; upgrade the cluster \
+                 through 0.4.0, or stop all regions and upgrade them at once"
             );
             assert_eq!(negotiate(protocol), Err((RefusalCode::Protocol, detail)));
         }

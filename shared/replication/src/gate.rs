@@ -31,7 +31,7 @@ impl Gate {
     /// The first protocol that a catalog records.
     pub const FIRST_RECORDED: u8 = 4;
     /// The protocol of this release. A gate that allows it allows everything.
-    pub const NEWEST: u8 = 6;
+    pub const NEWEST: u8 = 7;
 
     /// Returns true if every member reads what needs `protocol_min`.
     pub fn allows(self, protocol_min: u8) -> bool {

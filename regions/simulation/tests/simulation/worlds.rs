@@ -74,7 +74,7 @@ fn regions_of_earlier_releases_are_upgraded_one_by_one() {
     let mut plan = WorldPlan::single(1, 1);
     (plan.regions, plan.run_ms, plan.fault_every_ms) = (3, 15_000, 2_000);
     plan.faults = vec![FaultKind::ProcessUpgraded];
-    let mixes: [&[u8]; 5] = [&[4], &[5], &[4, 5], &[5, 6], &[4, 5, 6]];
+    let mixes: [&[u8]; 5] = [&[5], &[6], &[5, 6], &[6, 7], &[5, 6, 7]];
     for protocols in mixes {
         plan.first_protocols = protocols;
         assert_eq!(run(&plan).violation, None, "{protocols:?}");

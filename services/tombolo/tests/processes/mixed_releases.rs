@@ -6,6 +6,7 @@ use std::thread;
 
 use serde_json::json;
 use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
+use tombolo_datatypes::Delta;
 use tombolo_protocol::{
     Frame, Hello, MemberAction, MemberReply, Protocols, Purpose, RefusalCode, TableAction,
     TableReply, TableRequest, Welcome, encode_frame,
@@ -150,7 +151,7 @@ fn a_token_of_several_grants_waits_for_a_member_of_an_earlier_release() {
 fn a_volatile_cache_waits_for_a_member_of_an_earlier_release() {
     let cluster = start();
     let a = cluster.at("a");
-    let (_link, answer) = dial_as_b(a, Protocols::SUPPORTED.max - 1);
+    let (_link, answer) = dial_as_b(a, Delta::EARLY_EXPIRY_PROTOCOL_MIN - 1);
     assert!(matches!(answer, Frame::Welcome(_)), "{answer:?}");
     let definition = json!({"type": "redis", "bytes_max": 1_000, "eviction": "volatile-lru"});
     let refused = a.call("PUT", "/v1/tables/redis-0", Some(&definition)).expect(503);

@@ -110,9 +110,9 @@ mod kind {
     pub(super) const STARTS: u8 = 81;
 }
 
-/// Encodes a frame with its header.
+/// Encodes a frame with its header. Its rows have the long form, which every protocol reads.
 pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
-    encode_frame_for(frame, Protocols::SUPPORTED.min)
+    encode_frame_for(frame, Protocols::WITH_LARGE_JOINS - 1)
 }
 
 /// Works like [`encode_frame`], with the shortest rows that a peer of `protocol` reads.

@@ -9,8 +9,8 @@ use crate::support::{CliRun, LocalCluster, eventually};
 fn the_command_shows_the_recorded_protocol() {
     let cluster = LocalCluster::start();
     let a = cluster.at("a");
-    let recorded = || CliRun::at(a, &["members", "-o", "json"]).expect(0).json()["protocol"] == 6;
-    eventually("protocol 6 is recorded", recorded);
+    let recorded = || CliRun::at(a, &["members", "-o", "json"]).expect(0).json()["protocol"] == 7;
+    eventually("protocol 7 is recorded", recorded);
 }
 
 #[test]
