@@ -101,12 +101,6 @@ impl RegionClient {
         self.send_admin(method, path, None)
     }
 
-    /// Waits until the cluster allows protocol 6. A new cluster agrees on that a moment after it is ready.
-    pub fn await_protocol(&self) {
-        let protocol = || self.call_admin("GET", "/v1/members").expect(200)["protocol"].as_u64();
-        eventually("the cluster allows protocol 6", || protocol() >= Some(6));
-    }
-
     /// Sends an admin request with a body.
     #[track_caller]
     pub fn send_admin(&self, method: &str, path: &str, body: Option<&Value>) -> HttpReply {

@@ -243,9 +243,9 @@ pub enum TableError {
     #[error(transparent)]
     Obstructed(#[from] Obstacle),
     /// The call needs a protocol that these regions' release lacks. Nothing was done.
-    #[error("the request needs a newer release in {}; upgrade first", names(regions))]
+    #[error("{}", upgrade_advice(regions))]
     UpgradeNeeded {
-        /// The members that run an earlier release.
+        /// The members that are known to run an earlier release.
         regions: Vec<RegionId>,
     },
     /// The change is applied but not yet confirmed everywhere.
@@ -429,6 +429,16 @@ pub struct UnknownPeer {
 }
 
 /// Lists regions for a message.
+fn upgrade_advice(outdated: &[RegionId]) -> String {
+    if outdated.is_empty() {
+        "not every region has confirmed that its release supports the request; check that all \
+         are running and linked"
+            .to_owned()
+    } else {
+        format!("the request needs a newer release in {}; upgrade first", names(outdated))
+    }
+}
+
 fn names(regions: &[RegionId]) -> String {
     let names: Vec<_> = regions.iter().map(RegionId::as_str).collect();
     if names.is_empty() { "no region".to_owned() } else { names.join(", ") }

@@ -10,7 +10,9 @@ use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemLimits;
 use tombolo_keyspace::Command;
 use tombolo_protocol::{ItemRequest, ItemResponse, RedisMessage};
-use tombolo_region::{Client, ClientContext, ForwardReply, ForwardRequest, RequestError};
+use tombolo_region::{
+    Client, ClientContext, ForwardReply, ForwardRequest, RequestError, SubmitError,
+};
 use tombolo_replication::Gate;
 use tombolo_resp::{Bytes, Parser, Protocol, Reply, RespLimits, encode_request};
 
@@ -87,14 +89,23 @@ impl Executor {
         Ok(())
     }
 
-    /// Refuses a long argument while a member is older. Such a home would refuse one command, and run the rest of its
-    /// transaction.
-    pub fn check_lengths(&self, request: &[Bytes]) -> Result<(), RequestError> {
+    /// Returns true if `request` has a longer argument than the recorded protocol allows.
+    pub fn exceeds_protocol(&self, request: &[Bytes]) -> bool {
         let bytes_max = self.region.settings().http.value_bytes_max;
+        request.iter().any(|argument| argument.len() > bytes_max)
+            && !self.region.view().catalog().gate().allows(ItemLimits::LONG_STRINGS_PROTOCOL_MIN)
+    }
+
+    /// Waits until long arguments are allowed. A new cluster allows them a moment after it is ready.
+    ///
+    /// Fails while a member is older. Such a home would refuse one command, and run the rest of its transaction.
+    pub async fn require_long_arguments(&self) -> Result<(), RequestError> {
+        if self.region.awaits_data() {
+            return Err(SubmitError::Empty.into());
+        }
         let protocol_min = ItemLimits::LONG_STRINGS_PROTOCOL_MIN;
-        if request.iter().any(|argument| argument.len() > bytes_max)
-            && !self.region.view().catalog().gate().allows(protocol_min)
-        {
+        self.region.await_protocol(protocol_min).await;
+        if !self.region.view().catalog().gate().allows(protocol_min) {
             return Err(self.region.upgrade_needed(protocol_min));
         }
         Ok(())

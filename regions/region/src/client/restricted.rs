@@ -18,7 +18,6 @@ use tombolo_causality::{Dot, RegionId, ReplicaId, StartTags, VersionVector};
 use tombolo_memory::{Account, MemoryBudget, PoolPermit, UserId};
 use tombolo_replication::access::Scope;
 use tombolo_replication::feed::FeedBatch;
-use tombolo_replication::leader::WriteRefusal;
 use tombolo_replication::{ItemKey, Key, Membership, Reign, TableId};
 use tombolo_settings::Settings;
 use tombolo_storage::{DeadlineEntry, DeadlinePage, Prefetched, TransitionSlot};
@@ -76,10 +75,14 @@ impl RestrictedRegion {
     /// Returns the refusal of a write that needs `protocol_min`. It names the regions to upgrade, if they are known.
     pub fn upgrade_needed(&self, protocol_min: u8) -> RequestError {
         let regions = self.0.cluster().catalog_order().lacking(protocol_min);
-        if regions.is_empty() {
-            return SubmitError::Refused(WriteRefusal::UpgradeNeeded { protocol_min }).into();
-        }
         TableError::UpgradeNeeded { regions }.into()
+    }
+
+    /// Waits a moment for the record of `protocol_min`, unless a member is known to lack that protocol.
+    ///
+    /// A new cluster records its protocol before its first table. So only a check that needs no table must wait.
+    pub async fn await_protocol(&self, protocol_min: u8) {
+        self.0.cluster().catalog_order().await_protocol(protocol_min).await;
     }
 
     /// Returns the peers that have a working link and speak `protocol_min`, the nearest first.

@@ -51,7 +51,13 @@ impl RedisConnection<'_> {
             self.server.metrics.closed_invalid.inc();
             return Err(Closed);
         }
-        match self.take_request(request) {
+        let executor = &self.server.executor;
+        let lengths = if executor.exceeds_protocol(&request) {
+            Box::pin(executor.require_long_arguments()).await.map_err(error_reply)
+        } else {
+            Ok(())
+        };
+        match self.take_request(request, lengths) {
             Err(error) => self.refuse(error),
             Ok(None) => {}
             Ok(Some(AdmittedRequest::Data(invocation)))
@@ -74,11 +80,18 @@ impl RedisConnection<'_> {
     }
 
     /// Admits and counts a request. Returns it, unless a transaction has queued it.
-    fn take_request(&mut self, request: Vec<Bytes>) -> Result<Option<AdmittedRequest>, Reply> {
+    ///
+    /// `lengths` is the verdict on its long arguments.
+    fn take_request(
+        &mut self,
+        request: Vec<Bytes>,
+        lengths: Result<(), Reply>,
+    ) -> Result<Option<AdmittedRequest>, Reply> {
         self.request_bytes = Parser::bytes_of(&request);
         let (name, arity, request) = look_up(request)?;
         self.command = commands::full_name(name, request.words());
         let taken = check_arity(name, arity, request.words())
+            .and(lengths)
             .and_then(|()| self.admit(name, request))
             .and_then(|request| self.queue(request));
         let calls = self.tally.of(self.command);
@@ -104,7 +117,6 @@ impl RedisConnection<'_> {
                 "ERR Can't execute '{name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
             )));
         }
-        self.server.executor.check_lengths(request.words()).map_err(error_reply)?;
         let request = self.with_script(request);
         if self.server.region.awaits_data() && request.needs_data() {
             return Err(error_reply(SubmitError::Empty));

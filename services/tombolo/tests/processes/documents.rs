@@ -109,10 +109,6 @@ fn a_deletion_hides_concurrent_edits_and_each_is_restored_alone() {
 #[test]
 fn two_writes_to_an_expired_document_merge() {
     let cluster = LocalCluster::start();
-    eventually("the protocol is recorded", || {
-        let members = cluster.at("a").call_admin("GET", "/v1/members").expect(200);
-        members["protocol"].as_u64() >= Some(5)
-    });
     define(&cluster, &json!({"mode": "multi_leader"}));
     let [a, _, c] = cluster.all();
     let target = item("docs", "k");

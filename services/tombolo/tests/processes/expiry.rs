@@ -63,11 +63,6 @@ fn deadlines_replicate_merge_and_survive_a_restart() {
 fn neither_forwarding_nor_a_dismissal_moves_a_deadline() {
     let cluster = LocalCluster::start();
     let [a, b, _] = cluster.all();
-    for region in cluster.all() {
-        eventually("the protocol is recorded", || {
-            region.call_admin("GET", "/v1/members").expect(200)["protocol"].as_u64() >= Some(6)
-        });
-    }
     write(a, "PUT", "leases", &json!({"type": "register", "strategy": led_by("a", "semi_sync")}));
     write(a, "PUT", "features", &json!({"type": "flag"}));
     cluster.converge();

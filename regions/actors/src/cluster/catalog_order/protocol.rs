@@ -24,10 +24,8 @@ const RETRY: Duration = Duration::from_millis(250);
 impl CatalogOrder {
     /// Succeeds once every member reads what needs `protocol_min`. Otherwise names the regions to upgrade.
     pub async fn require(&self, protocol_min: u8) -> Result<(), TableError> {
-        let is_allowed = || self.membership.gate().allows(protocol_min);
-        let may_open = || self.lacking(protocol_min).is_empty() && self.check_membership().is_ok();
-        self.until_none(|| (!is_allowed() && may_open()).then_some(()), self.wait).await.ok();
-        if is_allowed() {
+        self.await_protocol(protocol_min).await;
+        if self.membership.gate().allows(protocol_min) {
             return Ok(());
         }
         self.check_membership()?;
@@ -38,6 +36,14 @@ impl CatalogOrder {
         } else {
             TableError::UpgradeNeeded { regions }
         })
+    }
+
+    /// Waits up to `replication.definition_timeout_ms` until the gate allows `protocol_min`. Returns at once if a
+    /// member is known to lack that protocol.
+    pub async fn await_protocol(&self, protocol_min: u8) {
+        let is_allowed = || self.membership.gate().allows(protocol_min);
+        let may_open = || self.lacking(protocol_min).is_empty() && self.check_membership().is_ok();
+        self.until_none(|| (!is_allowed() && may_open()).then_some(()), self.wait).await.ok();
     }
 
     /// Waits a moment for a record that is due, or that a new cluster expects. A call then follows the newest

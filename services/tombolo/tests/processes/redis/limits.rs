@@ -65,6 +65,22 @@ fn a_transaction_and_a_script_delete_fifty_thousand_keys_through_a_home() {
     await_reply(&mut RespClient::to(cluster.at("c")), "DBSIZE", "0");
 }
 
+/// The third region starts last, so the first write meets a cluster that has not yet recorded its protocol.
+#[test]
+fn a_new_cluster_takes_a_long_string_as_its_first_write() {
+    let write = format!("SET k {}", "x".repeat(2_000_000));
+    let alone = start_alone(&|_| {});
+    assert_eq!(RespClient::to(alone.at("a")).ask(&write), "OK");
+
+    let mut cluster = LocalCluster::unstarted(Distance::None, &listen_for_redis);
+    cluster.at_mut("a").start();
+    cluster.at_mut("b").start();
+    let early = RespClient::to(cluster.at("a")).ask(&write);
+    assert!(early.starts_with("LOADING "), "{early}");
+    cluster.at_mut("c").start();
+    assert_eq!(RespClient::to(cluster.at("c")).ask(&write), "OK");
+}
+
 #[test]
 fn a_collection_that_can_be_copied_can_be_renamed() {
     // A change then holds 3 MiB.
@@ -73,7 +89,6 @@ fn a_collection_that_can_be_copied_can_be_renamed() {
         settings.items.item_bytes_max = 1 << 20;
         settings.items.redis_bytes_max = 8 << 20;
     });
-    cluster.at("a").await_protocol();
     let mut client = RespClient::to(cluster.at("a"));
     let mut field = 0;
     for bytes in [256 << 10, 32 << 10, 4 << 10, 512, 64] {

@@ -5,9 +5,7 @@ use std::collections::BTreeSet;
 use tombolo_harness::postgres::Server;
 
 use super::create;
-use crate::support::{
-    CliRun, Distance, LocalCluster, LocalRegion, eventually, free_address, home_at,
-};
+use crate::support::{CliRun, Distance, LocalCluster, LocalRegion, free_address, home_at};
 
 #[derive(Clone, Copy, Debug)]
 enum Expected {
@@ -120,8 +118,6 @@ fn every_command_covers_a_space_or_names_it() {
     let [europe, _] = create("europe", [cluster.at("a"), cluster.at("b")]);
     europe.wait_link("b", "up");
     for space in [&**cluster.at("a"), &europe] {
-        let protocol = || space.call_admin("GET", "/v1/members").expect(200)["protocol"].as_u64();
-        eventually("the space records declared homes", || protocol() >= Some(6));
         space.define_with("homed", "register", &home_at("a", "async"));
     }
     let mut untried = commands(&[]);

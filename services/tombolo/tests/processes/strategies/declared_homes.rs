@@ -74,7 +74,6 @@ fn after_a_rolling_restart_every_home_moves_back_and_no_write_has_failed() {
     let mut cluster = LocalCluster::start();
     let a = cluster.at("a");
     wait_for_voters(a, &["a", "b", "c"]);
-    a.await_protocol();
     for (table, home) in TABLES.into_iter().zip(declared) {
         // Only the handovers move these tables.
         let strategy = json!({
@@ -112,7 +111,6 @@ fn after_a_rolling_restart_every_home_moves_back_and_no_write_has_failed() {
 fn only_a_named_home_or_a_removal_changes_the_declaration() {
     let mut cluster = LocalCluster::start();
     let a = cluster.at("a");
-    a.await_protocol();
     a.define_with("t", "register", &home_at("a", "async"));
     run(a, "tables alter t --home b", 0);
     run(a, "failover t --to c", 0);
