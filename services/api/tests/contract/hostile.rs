@@ -39,12 +39,82 @@ async fn invalid_http_gets_a_status_and_no_body() {
 }
 
 #[actix_rt::test]
+async fn a_header_name_beyond_64_kib_gets_400() {
+    let running = Running::start().await;
+    let request = format!("GET /livez HTTP/1.1\r\nHost: a\r\n{}: 1\r\n\r\n", "a".repeat(66_000));
+    for listener in [running.api, running.admin] {
+        let reply = exchange(listener, request.as_bytes()).await;
+        assert_eq!((reply.status, reply.text()), (400, ""));
+    }
+    assert_eq!(running.get("/livez").await.status, 200);
+    running.stop().await;
+}
+
+/// A proxy could read each of these differently than the region.
+#[actix_rt::test]
+async fn an_ambiguous_head_gets_400() {
+    let running = Running::start().await;
+    for request in [
+        "GET /livez#a HTTP/1.1\r\nHost: a\r\n\r\n",
+        "GET * HTTP/1.1\r\nHost: a\r\n\r\n",
+        "GET http://user@a/livez HTTP/1.1\r\nHost: a\r\n\r\n",
+        "GET /livez HTTP/1.1\r\nHost:\r\n\r\n",
+        "GET /livez HTTP/1.1\r\nHost: user@a\r\n\r\n",
+        "GET /livez HTTP/1.1\r\nHost: a/b\r\n\r\n",
+        "GET /livez HTTP/1.1\r\nHost: a\r\nContent-Type: a/b\r\nContent-Type: c/d\r\n\r\n",
+    ] {
+        let reply = exchange(running.api, request.as_bytes()).await;
+        assert_eq!((reply.status, reply.text()), (400, ""), "{request:?}");
+    }
+    running.stop().await;
+}
+
+/// Some proxies add these headers to every request.
+#[actix_rt::test]
+async fn a_write_that_offers_a_websocket_is_stored() {
+    let running = Running::with_tables().await;
+    for (key, connection) in [("a", ""), ("b", "Connection: Upgrade\r\n")] {
+        let path = format!("/v1/tables/reg/items/{key}");
+        let request = format!(
+            "PUT {path} HTTP/1.1\r\nHost: a\r\n{connection}Upgrade: websocket\r\n\
+             Content-Length: 2\r\n\r\n42"
+        );
+        let reply = exchange(running.api, request.as_bytes()).await;
+        assert_eq!(reply.status, 201, "{reply:?}");
+        assert_eq!(running.get(&path).await.json()["value"], 42);
+    }
+    running.stop().await;
+}
+
+/// `serde_json` reserves this name, and makes no `RawValue` of a text that has it.
+#[actix_rt::test]
+async fn a_value_with_a_reserved_name_is_returned_as_sent() {
+    let running = Running::with_tables().await;
+    let path = "/v1/tables/reg/items/k";
+    let value = r#"{"$serde_json::private::RawValue":"1"}"#;
+    assert_eq!(running.put(path, value).await.status, 201);
+    let reply = running.get(path).await;
+    assert!(reply.text().contains(&format!(r#""value":{value},"#)), "{reply:?}");
+    running.stop().await;
+}
+
+#[actix_rt::test]
 async fn malformed_chunks_are_a_body_that_did_not_arrive() {
     let running = Running::with_tables().await;
-    let request = b"PUT /v1/tables/reg/items/k HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\
-        Transfer-Encoding: chunked\r\n\r\nzz\r\n1\r\n";
-    let reply = exchange(running.api, request).await;
-    assert_eq!(reply.refusal(), refused(400, "body_incomplete"));
+    let head = "PUT /v1/tables/reg/items/k HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\
+        Transfer-Encoding: chunked\r\n\r\n";
+    let long_size_line = format!("1;{}", "x".repeat(4_094));
+    for chunks in [
+        "zz\r\n1\r\n",
+        // A proxy could see the body's end elsewhere, and so pass on a hidden request.
+        "0\r\n\n",
+        "0\r\nX: y\n\r\n",
+        "1;x=\"\\\"\r\n1\r\n0\r\n\r\n",
+        long_size_line.as_str(),
+    ] {
+        let reply = exchange(running.api, format!("{head}{chunks}").as_bytes()).await;
+        assert_eq!(reply.refusal(), refused(400, "body_incomplete"), "{chunks:?}");
+    }
     running.stop().await;
 }
 
