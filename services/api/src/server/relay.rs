@@ -42,6 +42,8 @@ use crate::http::connections::OpenConnection;
 use crate::http::upstream::{Socket, Upstream, Upstreams};
 
 const READ_BYTES: usize = 8 << 10;
+/// The `Host` of a request that names none. No listener has this name (RFC 6761), so host checks still refuse it.
+const UNKNOWN_HOST: &str = "unknown.invalid";
 
 thread_local! {
     /// Each configuration runs a timer, so a worker's codecs share one.
@@ -294,9 +296,9 @@ fn marked_head(
 /// Removes the headers that concern only the client's connection, and returns the size of the body.
 fn prepare(head: &mut actix_http::RequestHead, payload: &Payload) -> BodySize {
     head.headers.remove(header::EXPECT);
-    // HTTP/1.1 needs this header, and a health check in HTTP/1.0 may lack it.
-    if !head.headers.contains_key(header::HOST) {
-        head.headers.insert(header::HOST, HeaderValue::from_static(""));
+    // HTTP/1.1 needs a host, and a health check in HTTP/1.0 may lack one.
+    if head.headers.get(header::HOST).is_none_or(HeaderValue::is_empty) {
+        head.headers.insert(header::HOST, HeaderValue::from_static(UNKNOWN_HOST));
     }
     if is_websocket(&head.method, &head.headers) {
         head.set_connection_type(ConnectionType::Upgrade);

@@ -136,6 +136,7 @@ async fn odd_requests_get_problems() {
             "bad_key",
         ),
         ("GET /v1/tables/reg/items/k HTTP/1.0\r\n\r\n", 404, "no_such_item"),
+        ("GET /v1/tables/reg/items/k HTTP/1.0\r\nHost:\r\n\r\n", 404, "no_such_item"),
         (
             "PUT /v1/tables/reg/items/k HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\
              Expect: 100-continue\r\nContent-Length: 2000000\r\n\r\n",
