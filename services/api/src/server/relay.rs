@@ -23,6 +23,7 @@ use std::io;
 use std::rc::Rc;
 
 use actix_http::h1::{ClientCodec, ClientPayloadCodec, Message, MessageType};
+use actix_http::header::list_elements;
 use actix_http::{ConnectionType, RequestHeadType, ResponseHead, ServiceConfig};
 use actix_web::HttpResponse;
 use actix_web::body::{BodySize, BodyStream, BoxBody, SizedStream};
@@ -256,9 +257,14 @@ pub(super) fn content_length(headers: &HeaderMap) -> Option<u64> {
     length?.to_str().ok()?.trim().parse().ok()
 }
 
+/// Returns true for a handshake. Without `Connection: upgrade`, actix-http would not pass on the client's frames.
 pub(super) fn is_websocket(method: &Method, headers: &HeaderMap) -> bool {
     let upgrade = headers.get(header::UPGRADE);
-    method.is_safe() && upgrade.is_some_and(|to| to.as_bytes().eq_ignore_ascii_case(b"websocket"))
+    let connection = headers.get_all(header::CONNECTION);
+    let mut options = connection.flat_map(|line| list_elements(line.as_bytes()));
+    method.is_safe()
+        && upgrade.is_some_and(|to| to.as_bytes().eq_ignore_ascii_case(b"websocket"))
+        && options.any(|option| option.eq_ignore_ascii_case(b"upgrade"))
 }
 
 async fn receive<D: Decoder<Error: ToString>>(
@@ -367,4 +373,24 @@ async fn send_frames(mut writer: WriteHalf<Socket>, mut payload: Payload) {
     writer.shutdown().await.ok();
     // The server would read on without bound if the payload were dropped.
     pending::<()>().await;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_handshake_has_both_headers_and_writes_nothing() {
+        for (method, connection, expected) in [
+            (Method::GET, "Upgrade", true),
+            (Method::GET, "keep-alive, upgrade", true),
+            (Method::GET, "keep-alive", false),
+            (Method::PUT, "Upgrade", false),
+        ] {
+            let mut headers = HeaderMap::new();
+            headers.insert(header::UPGRADE, HeaderValue::from_static("websocket"));
+            headers.insert(header::CONNECTION, HeaderValue::from_static(connection));
+            assert_eq!(is_websocket(&method, &headers), expected, "{method} {connection}");
+        }
+    }
 }
