@@ -1,7 +1,7 @@
 //! A client stream gives each request head a deadline, and keeps it from the library until there is memory for it.
 //!
-//! actix-http times only a connection's first head, so one byte of a second would hold it forever. Its timer also runs
-//! while the process is frozen, and its 408 has no body. So that timer is off, and this stream writes the 408.
+//! The head timer of actix-http runs while the process is frozen, and its 408 has no body. So that timer is off, and
+//! this stream writes the 408.
 //! `http.keep_alive_s` bounds the time between requests, and `http.body_timeout_ms` the time for a body.
 //!
 //! Some clients send an empty line after a body. actix-http then stops its idle timer, so this stream takes

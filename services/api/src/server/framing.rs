@@ -10,8 +10,7 @@ use memchr::memchr;
 /// The buffered length of a line that arrives in parts. It suffices for the relevant headers.
 const KEPT_LINE_BYTES: usize = 128;
 
-/// The end of trailers. Its first half ends the line before them. As in actix-http, a `\n` alone ends
-/// no trailer.
+/// The end of trailers. Its first half ends the line before them. actix-http refuses a `\n` alone there.
 const TRAILERS_END: &[u8] = b"\r\n\r\n";
 
 /// The position in a stream of requests. Begins before the first one.

@@ -1,7 +1,6 @@
 //! This module serves one HTTP/2 connection.
 //!
-//! actix-http has such a loop, but it limits neither streams nor idle time, runs a request on after its reset,
-//! and does not announce a stop.
+//! actix-http has such a loop, but it does not limit idle time, and runs a request on after its reset.
 
 mod arriving;
 mod memory;

@@ -1,5 +1,5 @@
-//! actix-http parses all requests that it has read, and each takes kilobytes. It also answers them while its client
-//! reads nothing, if the answers have no bodies. One connection could so take any amount of memory.
+//! actix-http parses all requests that it has read, and each takes kilobytes. One connection could so take megabytes
+//! that no budget counts.
 //!
 //! So the library gets a pipelined request only if there is memory for it, and if the socket takes the answers.
 //! Otherwise the request waits for those before it. None is refused.

@@ -61,7 +61,7 @@ impl FrameDecoder {
 
     fn decode(&mut self) -> Result<Option<SocketMessage>, CloseCause> {
         loop {
-            // The codec refuses a long frame only once it has all of it.
+            // The codec knows neither the current limit nor the earlier fragments.
             if let Some(length) = long_frame_length(&self.unread) {
                 self.check_size(length)?;
             }
