@@ -245,7 +245,8 @@ impl CliClient {
         let session = call.space.is_none().then_some(&self.session);
         let token = session.and_then(CliSession::token).map(|token| (SESSION, token));
         for (name, value) in call.headers.iter().cloned().chain(token) {
-            let value = HeaderValue::try_from(value);
+            // As a string, a value could hold only ASCII. The region decides what it accepts.
+            let value = HeaderValue::from_bytes(value.as_bytes());
             let value = value.map_err(|_| CliError::Header { name })?;
             request = request.header(name, value);
         }
