@@ -98,6 +98,21 @@ async fn a_value_with_a_reserved_name_is_returned_as_sent() {
     running.stop().await;
 }
 
+/// `serde_json` parses the string behind that name, and each such string would begin at depth 0 again.
+#[actix_rt::test]
+async fn nested_reserved_names_overflow_no_stack() {
+    let running = Running::with_tables().await;
+    let mut body = "1".to_owned();
+    for _ in 0..200 {
+        let nested = format!("{}{body}{}", "[".repeat(120), "]".repeat(120));
+        let escaped = nested.replace('\\', "\\u005c").replace('"', "\\u0022");
+        body = format!(r#"{{"$serde_json::private::RawValue":"{escaped}"}}"#);
+    }
+    let reply = running.patch("/v1/tables/reg", &format!(r#"{{"indexes":{body}}}"#)).await;
+    assert_eq!(reply.status, 400, "{reply:?}");
+    running.stop().await;
+}
+
 #[actix_rt::test]
 async fn malformed_chunks_are_a_body_that_did_not_arrive() {
     let running = Running::with_tables().await;

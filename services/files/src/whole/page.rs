@@ -53,6 +53,10 @@ pub enum ExportError {
     Memory(#[from] NoMemory),
     #[error("an attachment of {key:?} is damaged; run `tombolo verify`")]
     DamagedAttachment { key: String },
+    #[error(
+        "the value of {key:?} has the reserved name \"$serde_json::private::RawValue\"; rename that member"
+    )]
+    ReservedName { key: String },
     #[error("a stored value is no JSON: {0}")]
     Json(#[from] serde_json::Error),
     #[error("a stored Yjs update is invalid: {0}")]

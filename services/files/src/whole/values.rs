@@ -44,7 +44,9 @@ impl ExportPage {
             ..LineJson::default()
         };
         let texts = values.iter().map(|value| serde_json::from_str(value.as_str()));
-        match &texts.collect::<Result<Vec<&RawValue>, _>>()?[..] {
+        // A stored value is valid JSON, so nothing else makes this fail.
+        let reserved_name = |_| ExportError::ReservedName { key: key.as_str().to_owned() };
+        match &texts.collect::<Result<Vec<&RawValue>, _>>().map_err(reserved_name)?[..] {
             [value] => line.value = Some(*value),
             siblings => line.siblings = Some(siblings.to_vec()),
         }
