@@ -206,6 +206,11 @@ impl RaftParticipant {
         self.group.as_mut().filter(|_| may_lead).map_or(Ok(()), RaftGroup::take_lead)
     }
 
+    /// Returns [`Status::has_earlier_voter`], which a caller may need before it persists a record.
+    pub fn has_earlier_voter(&self) -> bool {
+        self.has_earlier_voter
+    }
+
     /// Reports that the record of the last [`NodeStep::Persist`] is durable.
     pub fn synced(&mut self) {
         self.own.revision += 1;

@@ -16,7 +16,9 @@ use tombolo_storage::{SPACE_RETRY_INTERVAL, StorageError, voter_record};
 
 use super::{AgreementHandle, AgreementInput, INPUTS_MAX, LocalMember};
 use crate::host;
+use crate::host::clock::wall_ms;
 use crate::host::watch;
+use crate::status::loss_status::LossStatus;
 
 /// The task that owns the agreement's state machine.
 #[derive(Debug)]
@@ -53,6 +55,7 @@ impl AgreementDriver {
         let mut reads = self.agreement.reads.subscribe();
         let mut catalog = member.as_ref().map(|member| member.membership.watch_catalog());
         let transport = Arc::clone(&self.agreement.transport);
+        let losses = member.as_ref().map(|member| Arc::clone(&member.membership_status.losses));
         let mut inputs = Vec::new();
         let mut ticked = Duration::ZERO;
         loop {
@@ -79,7 +82,7 @@ impl AgreementDriver {
             self.node.observe(RegionFacts { connected: transport.connected(), ..facts });
             self.node.read(*reads.borrow_and_update());
             inputs.drain(..).try_for_each(|input| self.handle_input(input))?;
-            self.perform().await?;
+            self.perform(losses.as_ref()).await?;
         }
     }
 
@@ -101,11 +104,11 @@ impl AgreementDriver {
         Ok(())
     }
 
-    async fn perform(&mut self) -> Result<(), DriverError> {
+    async fn perform(&mut self, losses: Option<&Arc<LossStatus>>) -> Result<(), DriverError> {
         loop {
             match self.node.poll()? {
                 NodeStep::Persist(record) => {
-                    self.persist(record.into()).await?;
+                    self.persist(record.into(), losses).await?;
                     self.node.synced();
                 }
                 NodeStep::Proceed(packets, status) => {
@@ -119,19 +122,22 @@ impl AgreementDriver {
         }
     }
 
-    async fn persist(&mut self, record: Arc<VoterRecord>) -> Result<(), DriverError> {
+    async fn persist(
+        &mut self,
+        record: Arc<VoterRecord>,
+        losses: Option<&Arc<LossStatus>>,
+    ) -> Result<(), DriverError> {
+        let to_notify = losses.filter(|_| self.node.has_earlier_voter());
         loop {
-            let disk = Arc::clone(&self.disk);
-            let record = Arc::clone(&record);
-            match host::blocking(move || voter_record::write(&*disk, &record)).await? {
-                Err(error) if error.exhausted().is_some() => {
+            match write_record(Arc::clone(&self.disk), Arc::clone(&record), to_notify).await {
+                Err(DriverError::Storage(error)) if error.exhausted().is_some() => {
                     let before = Status::clone(&self.agreement.status());
                     self.publish_status(Status { leadership: None, stream: None, ..before });
                     sleep(SPACE_RETRY_INTERVAL).await;
                     // Drop queued inputs: they are stale, and their senders repeat them.
                     while self.inputs.try_recv().is_ok() {}
                 }
-                written => return Ok(written?),
+                written => return written,
             }
         }
     }
@@ -149,5 +155,49 @@ impl AgreementDriver {
             tracing::info!(leader, term, ?voters, "Raft leader or voters changed");
         }
         self.publish.send_replace(Arc::new(status));
+    }
+}
+
+/// Writes the voter's record; durable at return. `to_notify` first stores that the region had an earlier voter.
+///
+/// The leader soon removes that voter's seat. After a crash, nothing else would show that the directory has replaced another.
+async fn write_record(
+    disk: Arc<dyn Disk>,
+    record: Arc<VoterRecord>,
+    to_notify: Option<&Arc<LossStatus>>,
+) -> Result<(), DriverError> {
+    if let Some(losses) = to_notify {
+        losses.unrecorded().notice_earlier_voter(wall_ms());
+        losses.store().await?;
+    }
+    Ok(host::blocking(move || voter_record::write(&*disk, &record)).await??)
+}
+
+#[cfg(test)]
+mod tests {
+    use tombolo_causality::VersionVector;
+    use tombolo_replication::{LossCause, Suspicion};
+    use tombolo_storage::disk::RealDisk;
+    use tombolo_storage::unrecorded_losses;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn the_loss_that_an_earlier_voter_shows_is_stored_before_the_voters_record() {
+        let folder = tempfile::tempdir().unwrap();
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(folder.path()).unwrap());
+        let losses = Arc::new(LossStatus::new(Arc::clone(&disk)));
+        losses.unrecorded().suspicion = Some(Suspicion {
+            replica: "a:ffffffffffffffff:0".parse().unwrap(),
+            cause: LossCause::Empty,
+            started_with: VersionVector::new(),
+        });
+        // A folder with the name of the record's file makes its write fail.
+        disk.create_folder("agreement").unwrap();
+
+        write_record(Arc::clone(&disk), Arc::default(), Some(&losses)).await.unwrap_err();
+        let stored = unrecorded_losses::read(&*disk).unwrap();
+        let causes: Vec<_> = stored.losses.iter().map(|loss| loss.cause).collect();
+        assert_eq!(causes, [LossCause::Empty]);
     }
 }
