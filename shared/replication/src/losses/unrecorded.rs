@@ -36,6 +36,8 @@ pub struct StartFindings {
     pub running: ReplicaId,
     /// The loss that the checks have shown.
     pub cause: Option<LossCause>,
+    /// True if the directory holds the log of a Raft group.
+    pub has_joined_group: bool,
 }
 
 impl Suspicion {
@@ -59,7 +61,7 @@ impl UnrecordedLosses {
     /// Continues the work of the last run at a start, on a directory with `records` and the `applied` changes.
     pub fn start(
         &mut self,
-        StartFindings { stored, running, cause }: StartFindings,
+        StartFindings { stored, running, cause, has_joined_group }: StartFindings,
         records: &LossRecords,
         applied: &VersionVector,
         now_ms: u64,
@@ -84,8 +86,13 @@ impl UnrecordedLosses {
             return;
         }
         let started_with: VersionVector = writes_of(region, applied).collect();
-        let was_empty = earlier.is_some_and(|it| it.cause == LossCause::Empty);
-        let is_empty = applied.is_empty() || was_empty && started_with.is_empty();
+        let looks_new = match earlier {
+            Some(earlier) => earlier.cause == LossCause::Empty && started_with.is_empty(),
+            None => applied.is_empty(),
+        };
+        // A directory that has replaced another notices that as it joins the group. One that has joined without a loss
+        // can only be an old copy, even if it was copied before it could drop the suspicion of its first start.
+        let is_empty = looks_new && !has_joined_group;
         let cause = if is_empty { LossCause::Empty } else { LossCause::Outdated };
         self.suspicion = Some(Suspicion { replica: running, cause, started_with });
     }
@@ -148,6 +155,7 @@ mod tests {
         records: LossRecords,
         applied: VersionVector,
         stored: Option<ReplicaId>,
+        has_joined_group: bool,
     }
 
     impl Directory {
@@ -158,7 +166,9 @@ mod tests {
 
         fn start(&mut self, incarnation: u64, cause: Option<LossCause>) {
             let running = replica_id("a", incarnation);
-            let findings = StartFindings { stored: self.stored.replace(running), running, cause };
+            let stored = self.stored.replace(running);
+            let has_joined_group = self.has_joined_group;
+            let findings = StartFindings { stored, running, cause, has_joined_group };
             self.unrecorded.start(findings, &self.records, &self.applied, incarnation);
         }
 
@@ -203,6 +213,30 @@ mod tests {
             directory.start(2, None);
             directory.unrecorded.notice_earlier_voter(0);
             assert_eq!(directory.apply(&[]), causes);
+        }
+    }
+
+    #[test]
+    fn a_copy_of_a_new_directory_is_outdated_once_that_has_joined_the_group() {
+        let of_peer: VersionVector = [(replica_id("b", 1), 1)].into_iter().collect();
+        for applied in [of_peer, VersionVector::new()] {
+            for keeps_suspicion in [true, false] {
+                let mut copy = Directory::default();
+                copy.start(1, None);
+                copy.has_joined_group = true;
+                copy.applied.join(&applied);
+                if !keeps_suspicion {
+                    copy.unrecorded.suspicion = None;
+                }
+
+                copy.start(2, None);
+                // The peers know later votes, so the copy gives up its voter id and its log.
+                copy.has_joined_group = false;
+                copy.start(3, None);
+                copy.unrecorded.notice_earlier_voter(0);
+                assert_eq!(copy.apply(&[]), []);
+                assert_eq!(copy.apply(&[(1, 1)]), [LossCause::Outdated]);
+            }
         }
     }
 
