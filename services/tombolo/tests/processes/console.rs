@@ -117,13 +117,13 @@ fn redis_keys_are_edited_at_their_home_one_element_at_a_time() {
     a.define_with("redis-0", "redis", &home_at("a", "async"));
     let mut redis = RespClient::to(a);
     eventually("the home takes writes", || redis.ask("SET text one EX 3600") == "OK");
-    redis.ask("HSET h f 1 g 1; EXPIREAT h 4000000000; RPUSH l x y x; ZADD z 0.1 m; SADD s p q");
-    redis.ask("SETBIT bits 0 1; SETBIT low 7 1; SETRANGE long 600000 x");
+    redis.set_up("HSET h f 1 g 1; EXPIREAT h 4000000000; RPUSH l x y x; ZADD z 0.1 m; SADD s p q");
+    redis.set_up("SETBIT bits 0 1; SETBIT low 7 1; SETRANGE long 600000 x");
     cluster.converge();
     let open = |key, mark| OpenForm::open(b, "redis-0", key, mark);
 
     let field = open("h", ">f<");
-    redis.ask("HSET h g 2");
+    assert_eq!(redis.ask("HSET h g 2"), "0");
     field.submit(&[("edit", "set"), ("element", "mine")], 303);
     field.submit(&[("edit", "remove")], 412);
     open("h", "id=\"add\"").submit(&[("edit", "add"), ("name", "g")], 412);

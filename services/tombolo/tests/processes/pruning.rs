@@ -95,7 +95,7 @@ fn one_region_prunes_each_table_by_its_own_retention() {
     let version = format!("\"{}\"", before[0]["version"].as_str().unwrap());
     let written = c.client().send("PUT", &item("carts", "k"), &[("If-Match", &version)], b"1");
     written.unwrap().expect(200);
-    watcher.ask("MULTI; SET k watched; EXEC");
+    assert_eq!(watcher.ask("MULTI; SET k watched; EXEC"), "OK; QUEUED; [OK]");
     assert_eq!(c.value("redis-0", "k"), "watched");
     let reset = alter(a, "carts", &json!({"conflict_retention_s": null}));
     assert_eq!(reset.get("conflict_retention_s"), None);

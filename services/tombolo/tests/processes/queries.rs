@@ -41,7 +41,7 @@ pub(crate) fn all_pages(region: &LocalRegion, target: &str) -> AllPages {
 fn a_filter_judges_the_shown_value_of_every_type() {
     let cluster = crate::redis::start_alone(&|_| {});
     let a = cluster.at("a");
-    RespClient::to(a).ask("HSET yes f 1 g 2; SET no 1");
+    assert_eq!(RespClient::to(a).ask("HSET yes f 1 g 2; SET no 1"), "2; OK");
     let mut cases = vec![("redis-0", json!({"f": "1"}), json!({"f": "1"}))];
     for (table, yes, no, selector) in [
         (

@@ -92,16 +92,16 @@ fn a_write_between_the_pages_of_a_collection_hides_no_other_element() {
     let promotion = format!("ZADD k 0 {}", members[5]);
     for (add, between) in [("RPUSH k", "LPOP k"), ("ZADD k 1", &promotion)] {
         for member in &members {
-            client.call(&format!("{add} {member}"));
+            client.set_up(&format!("{add} {member}"));
         }
         let first = page(a, "redis-0", &Value::Null);
-        client.call(between);
+        client.set_up(between);
         let second = page(a, "redis-0", &first["next"]);
         assert_eq!((first["lines"].as_array().unwrap().len(), &second["next"]), (5, &Value::Null));
         let last = &second["lines"][0]["redis"];
         assert!(last["offset"] == 5 && last["elements"][0] == members[5], "{add}");
         assert_eq!(second["omitted"][0]["key"], "k");
-        client.call("DEL k");
+        assert_eq!(client.ask("DEL k"), "1");
         assert_eq!(page(a, "redis-0", &first["next"])["omitted"][0]["key"], "k");
     }
 }

@@ -45,7 +45,7 @@ fn info_counts_keys_bytes_and_hits_also_after_a_restart() {
     let written = client.ask(&format!("SET k value EX 900; HSET h f v; {sizes}"));
     assert_eq!(written, format!("OK; 1; {}", client.ask(sizes)));
     assert_eq!(client.ask(sizes), "70; 88; nil");
-    client.ask("SET brief 1 PX 1; MGET k none k; HGET h none; EXISTS none; INCR n; DEL n");
+    client.set_up("SET brief 1 PX 1; MGET k none k; HGET h none; EXISTS none; INCR n; DEL n");
     await_reply(&mut client, "DBSIZE", "2");
     assert!(client.ask("INFO keyspace").contains("db0:keys=2,expires=1,avg_ttl=8"));
     for (name, number) in
@@ -82,7 +82,7 @@ fn on_postgresql_a_cache_does_the_same() {
 fn use_cache(mut cluster: LocalCluster, restart: fn(&mut LocalRegion)) {
     let mut client = RespClient::to(cluster.at("a"));
     fill(&mut client, 0..300);
-    client.ask("GET k0000; TOUCH k0001; EXISTS k0003");
+    client.set_up("GET k0000; TOUCH k0001; EXISTS k0003");
     cluster.at("a").value("redis-0", "k0002");
     set_bound(cluster.at("a"), "100kB");
     await_bound(&mut client);

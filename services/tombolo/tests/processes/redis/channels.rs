@@ -11,8 +11,8 @@ fn shard_channels_are_apart_from_others_in_every_region_and_through_a_home() {
     let [_, mut b, mut c] = cluster.all().map(RespClient::to);
     assert_eq!(c.ask("PSUBSCRIBE *; SSUBSCRIBE s"), "[psubscribe * 1]; [ssubscribe s 1]");
     await_reply(&mut b, "PUBSUB SHARDNUMSUB s; PUBSUB NUMSUB s", "[s 1]; [s 0]");
-    b.ask("SPUBLISH s 1; MULTI; SET k 1; SPUBLISH s 2; EXEC");
-    b.ask("EVAL redis.call('SPUBLISH','s',3) 0; PUBLISH s 4");
+    b.set_up("SPUBLISH s 1; MULTI; SET k 1; SPUBLISH s 2; EXEC");
+    b.set_up("EVAL redis.call('SPUBLISH','s',3) 0; PUBLISH s 4");
     for message in ["[smessage s 1]", "[smessage s 2]", "[smessage s 3]", "[pmessage * s 4]"] {
         assert_eq!(c.next_text(), message);
     }
@@ -27,7 +27,7 @@ fn numsub_counts_the_connected_regions_through_a_cut_and_a_restart() {
     let mut cluster = start();
     let mut subscribers = cluster.all().map(RespClient::to);
     for subscriber in &mut subscribers {
-        subscriber.ask("SUBSCRIBE x");
+        assert_eq!(subscriber.ask("SUBSCRIBE x"), "[subscribe x 1]");
     }
     let question = "PUBSUB NUMSUB x y";
     let mut a = RespClient::to(cluster.at("a"));
@@ -35,13 +35,16 @@ fn numsub_counts_the_connected_regions_through_a_cut_and_a_restart() {
 
     isolate(&cluster, "a");
     await_reply(&mut a, question, "[x 1 y 0]");
-    subscribers[1].ask("SUBSCRIBE y; UNSUBSCRIBE x");
+    assert_eq!(
+        subscribers[1].ask("SUBSCRIBE y; UNSUBSCRIBE x"),
+        "[subscribe y 2]; [unsubscribe x 1]"
+    );
     reconnect(&cluster, "a");
     await_reply(&mut a, question, "[x 2 y 1]");
 
     cluster.at_mut("c").crash_and_start();
     let mut c = RespClient::to(cluster.at("c"));
     await_reply(&mut c, question, "[x 1 y 1]");
-    c.ask("SUBSCRIBE y");
+    assert_eq!(c.ask("SUBSCRIBE y"), "[subscribe y 1]");
     await_reply(&mut a, question, "[x 1 y 2]");
 }

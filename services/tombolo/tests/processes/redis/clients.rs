@@ -15,8 +15,11 @@ fn a_client_lists_unblocks_and_kills_others() {
     let cluster = start_alone(&|_| {});
     let [mut admin, mut worker, mut subscriber] = [cluster.at("a"); 3].map(RespClient::to);
     let id = worker.ask("CLIENT ID");
-    worker.ask("CLIENT SETNAME bull:q; CLIENT SETINFO LIB-NAME ioredis; SELECT 2");
-    subscriber.ask("SSUBSCRIBE s");
+    assert_eq!(
+        worker.ask("CLIENT SETNAME bull:q; CLIENT SETINFO LIB-NAME ioredis; SELECT 2"),
+        "OK; OK; OK"
+    );
+    assert_eq!(subscriber.ask("SSUBSCRIBE s"), "[ssubscribe s 1]");
     assert_eq!(admin.ask("CLIENT LIST").matches(" laddr=").count(), 3);
     assert_has(&admin.ask("CLIENT LIST TYPE pubsub"), &["flags=P db=0 sub=0 psub=0 ssub=1"]);
     assert_eq!(admin.ask(&format!("CLIENT UNBLOCK {id}")), "0");
@@ -56,7 +59,11 @@ fn info_counts_calls_and_errors_since_the_last_reset() {
         client.ask("CONFIG SET appendonly yes; CONFIG SET appendonly no").starts_with("OK; ERR")
     );
     assert_eq!(client.ask("SET k v; CONFIG RESETSTAT"), "OK; OK");
-    client.ask("SET k v; LLEN k; LLEN none; LLEN");
+    assert_eq!(
+        client.ask("SET k v; LLEN k; LLEN none; LLEN"),
+        "OK; WRONGTYPE Operation against a key holding the wrong kind of value; 0; \
+         ERR wrong number of arguments for 'llen' command"
+    );
     let expected = [
         "connected_clients:2\r",
         "total_commands_processed:5\r",
@@ -81,8 +88,14 @@ fn a_transaction_loads_and_flushes_scripts_in_its_order() {
     let run = format!("EVALSHA {digest} 0");
     let discarded = client.ask(&format!("SCRIPT FLUSH; MULTI; {load}; DISCARD; {exists}"));
     assert_eq!(discarded, "OK; OK; QUEUED; OK; [0]");
-    client.ask(&format!("MULTI; {exists}; {load}; {run}; {exists}"));
+    assert_eq!(
+        client.ask(&format!("MULTI; {exists}; {load}; {run}; {exists}")),
+        "OK; QUEUED; QUEUED; QUEUED; QUEUED"
+    );
     assert_eq!(client.ask("EXEC"), format!("[[0] {digest} 7 [1]]"));
-    client.ask(&format!("MULTI; {run}; SCRIPT FLUSH; {run}; SCRIPT LOAD (; INCR n"));
+    assert_eq!(
+        client.ask(&format!("MULTI; {run}; SCRIPT FLUSH; {run}; SCRIPT LOAD (; INCR n")),
+        "OK; QUEUED; QUEUED; QUEUED; QUEUED; QUEUED"
+    );
     assert_has(&client.ask("EXEC"), &["[7 OK NOSCRIPT", "ERR Error compiling", " 1]"]);
 }

@@ -179,7 +179,7 @@ fn a_lone_deletion_beyond_one_change_works_in_steps_and_in_its_turn() {
         let keys: Vec<_> = (0..count).map(|nth| format!("{nth:02000}")).collect();
         let adds: Vec<_> = keys[..600].iter().map(|key| format!("SADD {key} a b")).collect();
         let keys = keys.join(" ");
-        client.ask(&adds.join("; "));
+        client.set_up(&adds.join("; "));
         assert!(
             client
                 .ask(&format!("MULTI; DEL {keys}; EXEC"))

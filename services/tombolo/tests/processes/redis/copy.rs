@@ -16,7 +16,7 @@ fn a_key_is_copied_to_another_database_with_its_expiry_time() {
         ("ZADD k 0.1 a -inf b", "ZRANGE k 0 -1 WITHSCORES"),
         (&format!("RPUSH k{}", " a b c".repeat(400)), "LRANGE k 0 -1"),
     ] {
-        client.ask(&format!("SELECT 0; DEL k; {write}"));
+        client.set_up(&format!("SELECT 0; DEL k; {write}"));
         assert_eq!(client.ask("COPY k k DB 1; COPY k k DB 1 REPLACE"), "0; 1");
         let [source, destination] =
             [0, 1].map(|database| client.ask(&format!("SELECT {database}; {read}; PEXPIRETIME k")));

@@ -61,7 +61,10 @@ fn a_region_raises_the_keyspace_events_of_redis() {
     let mut servers = [cluster.at("a").redis(), address].map(|address| {
         let [client, mut subscriber] = [address; 2].map(|to| RespClient::connect(to).unwrap());
         // Redis raises `expired` at a time of its choice.
-        subscriber.ask("CONFIG SET notify-keyspace-events Eg$lshztn; PSUBSCRIBE __key*");
+        assert_eq!(
+            subscriber.ask("CONFIG SET notify-keyspace-events Eg$lshztn; PSUBSCRIBE __key*"),
+            "OK; [psubscribe __key* 1]"
+        );
         (client, subscriber)
     });
     let mut random = Random::new(seed.get());

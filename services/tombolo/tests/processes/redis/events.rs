@@ -26,7 +26,7 @@ fn expect_events(subscriber: &mut RespClient, expected: &str) {
 
 /// Returns the events up to a message that `client` publishes now.
 pub(super) fn events_so_far(client: &mut RespClient, subscriber: &mut RespClient) -> Vec<String> {
-    client.ask("PUBLISH __keyevent@0__:the end");
+    client.set_up("PUBLISH __keyevent@0__:the end");
     core::iter::repeat_with(|| next_event(subscriber))
         .take_while(|event| event != "the end")
         .collect()
@@ -50,7 +50,7 @@ fn a_write_of_another_region_is_named_by_its_effect_unless_it_has_lost() {
         ("XADD x * f 1; XADD x MAXLEN 1 * f 2", "new x, xadd x, xadd x, xtrim x"),
     ] {
         for command in commands.split("; ") {
-            a.ask(command);
+            a.set_up(command);
         }
         expect_events(&mut subscriber, events);
     }
@@ -73,10 +73,10 @@ fn every_region_announces_an_expiry_once_even_without_a_peer() {
     let mut subscribers = ["a", "b"].map(|name| subscribe(cluster.at(name), "Egx"));
     cluster.at_mut("c").kill();
     // The first arrives when it has expired already, and is written again before it is announced.
-    client.ask("SET brief 1 PX 1");
+    assert_eq!(client.ask("SET brief 1 PX 1"), "OK");
     await_reply(&mut client, "EXISTS brief", "0");
     for command in ["SET brief 2", "SET renewed 1 PX 4000", "PERSIST renewed", "SET k 1 PX 4000"] {
-        client.ask(command);
+        client.set_up(command);
     }
     for subscriber in &mut subscribers {
         expect_events(subscriber, "expire brief, expired brief, expire renewed, persist renewed");
@@ -94,7 +94,7 @@ fn the_setting_holds_after_a_start_and_only_kept_commands_raise_events() {
         start_alone(&|settings| settings.redis.notify_keyspace_events = "EAm".parse().unwrap());
     let [mut client, mut subscriber] = [cluster.at("a"); 2].map(RespClient::to);
     assert!(client.ask("CONFIG SET notify-keyspace-events Q").contains("Invalid event class"));
-    subscriber.ask("PSUBSCRIBE __key*");
+    assert_eq!(subscriber.ask("PSUBSCRIBE __key*"), "[psubscribe __key* 1]");
     assert_eq!(client.ask("GET k"), "nil");
     let lacking = client.ask("EVAL redis.call('SET','undone',1)redis.call('GEOPOS','k') 0");
     assert!(lacking.contains("GEOPOS"), "{lacking}");
@@ -102,8 +102,11 @@ fn the_setting_holds_after_a_start_and_only_kept_commands_raise_events() {
     assert_eq!(events_so_far(&mut client, &mut subscriber), ["keymiss k", "set k", "keymiss m"]);
 
     let long = "k".repeat(512);
-    subscriber.ask(&format!("PUNSUBSCRIBE; SUBSCRIBE __keyspace@12__:{long}"));
-    client.ask(&format!("CONFIG SET notify-keyspace-events Kx; SELECT 12; SET {long} 1 PX 1"));
+    subscriber.set_up(&format!("PUNSUBSCRIBE; SUBSCRIBE __keyspace@12__:{long}"));
+    assert_eq!(
+        client.ask(&format!("CONFIG SET notify-keyspace-events Kx; SELECT 12; SET {long} 1 PX 1")),
+        "OK; OK; OK"
+    );
     assert_eq!(subscriber.next_text(), format!("[message __keyspace@12__:{long} expired]"));
 }
 
@@ -112,7 +115,7 @@ fn every_region_tells_an_eviction_from_a_deletion() {
     let cluster = start();
     cluster.at("a").define_as("redis-0", &serde_json::json!({"type": "redis", "bytes_max": 100}));
     let mut subscribers = cluster.all().map(|region| subscribe(region, "Ege"));
-    RespClient::to(cluster.at("a")).ask("SET k 1; SET m 1; DEL m");
+    assert_eq!(RespClient::to(cluster.at("a")).ask("SET k 1; SET m 1; DEL m"), "OK; OK; 1");
     for subscriber in &mut subscribers {
         expect_events(subscriber, "evicted k, del m");
     }

@@ -107,7 +107,7 @@ fn the_next_home_repeats_the_replies_and_messages_of_the_changes_that_it_has() {
 
     assert_eq!([(); 4].map(|()| client.next_text()), ["1", "2", "[n]", "3"]);
     assert_eq!(client.ask("GET n; WAIT 1 0"), "3; 1");
-    client.ask("PUBLISH news last");
+    client.set_up("PUBLISH news last");
     let messages = [(); 2].map(|()| subscriber.next_text());
     assert_eq!(messages, ["[message news once]", "[message news last]"]);
 }

@@ -44,7 +44,7 @@ fn an_import_copies_all_databases_with_their_deadlines_and_can_be_repeated() {
         &format!("MSET {}", numbered(600, &|n| format!("k{n} {n}"))),
         "PEXPIREAT list 4102444800001",
     ] {
-        source.call(line);
+        source.set_up(line);
     }
     let mut assert_copied = |client: &mut RespClient| {
         for line in [
@@ -95,7 +95,7 @@ fn an_import_names_the_keys_that_it_cannot_copy_and_leaves_no_part_of_them() {
         "SELECT 16",
         "SET far 1",
     ] {
-        source.call(line);
+        source.set_up(line);
     }
     let run = import(&format!("{from} --to {to}")).expect(4);
     assert_eq!(run.out, "1 written, 6 not written\n", "{run:?}");
@@ -116,8 +116,8 @@ fn a_collection_that_is_too_large_to_rename_is_announced_and_copied_in_place() {
         settings.items.redis_bytes_max = 16 << 20;
     });
     let (_redis, from, mut source) = start_redis(root.path(), &[]);
-    source.call(&format!("SADD set {}", numbered(9, &|n| n.to_string().repeat(1_000_000))));
-    source.call("PEXPIREAT set 4102444800001");
+    source.set_up(&format!("SADD set {}", numbered(9, &|n| n.to_string().repeat(1_000_000))));
+    source.set_up("PEXPIREAT set 4102444800001");
     let run = import(&format!("{from} --to {}", cluster.at("a").redis()));
     assert!(run.code == 0 && run.errors.contains("\"set\": copying it in place"), "{run:?}");
     for line in ["KEYS *", "SCARD set", "PEXPIRETIME set"] {
@@ -131,8 +131,8 @@ fn an_import_uses_tls_tokens_and_passwords_and_shows_no_secret() {
     let port = base_port(1);
     let (_demo, ca, token) = secure_demo(root.path(), port, &["us-east"]);
     let (_redis, from, mut source) = start_redis(root.path(), &[]);
-    source.call("SET k v");
-    source.call("ACL SETUSER reader on >sesame/ ~* +@read +select");
+    source.set_up("SET k v");
+    source.set_up("ACL SETUSER reader on >sesame/ ~* +@read +select");
     let region = format!("127.0.0.1:{}", port + 4);
     for (source, code) in [
         (format!("redis://reader:sesame%2F@{from}"), 0),
@@ -143,17 +143,17 @@ fn an_import_uses_tls_tokens_and_passwords_and_shows_no_secret() {
         assert!(!run.errors.contains("sesame"), "{run:?}");
     }
     assert!(import(&format!("{from} --to {region} --ca {ca}")).expect(4).errors.contains("NOAUTH"));
-    source.call("DEL k");
+    source.set_up("DEL k");
     let back = format!("rediss://:{token}@{region} --to {from}");
     let untrusted = import(&back);
     assert!(untrusted.code != 0 && !untrusted.errors.contains(&token), "{untrusted:?}");
     import(&format!("{back} --source-ca {ca}")).expect(0);
     assert_eq!(source.call("GET k"), Reply::bulk("v"));
 
-    source.call("CONFIG SET notify-keyspace-events EA");
+    source.set_up("CONFIG SET notify-keyspace-events EA");
     let forth = format!("{from} --to {region} --ca {ca} --token {token}");
     let mut follower = RunningFollower::start(&forth);
-    source.call("RENAME k renamed");
+    source.set_up("RENAME k renamed");
     await_equal(&format!("{back} --source-ca {ca}"));
     follower.process.stop();
 }

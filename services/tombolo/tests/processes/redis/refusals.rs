@@ -48,33 +48,39 @@ impl AllCommands {
 
 /// Sends each request on a new connection, after `setup` and before a `PING`. Checks that each error is the request's
 /// only reply, and has begun no subscription. Returns the names of the commands whose error has `cause`.
-#[track_caller]
 pub(crate) fn refused(
     address: SocketAddr,
     setup: &str,
     requests: &[String],
     cause: &str,
 ) -> Vec<String> {
-    let mut names = Vec::new();
-    for request in requests {
-        let mut client = RespClient::connect(address).unwrap();
-        client.ask(setup);
-        client.tell(&format!("{request}; PING"));
-        let replies = client.finish();
-        let is_error = |reply: &String| {
-            let (code, _) = reply.split_once(' ').unwrap_or_default();
-            code.len() >= 3 && code.bytes().all(|byte| byte.is_ascii_uppercase())
-        };
-        if !replies.iter().rev().skip(1).any(is_error) {
-            continue;
-        }
-        assert_eq!(replies.len(), 2, "{setup}; {request:.60}: {replies:?}");
-        assert_eq!(replies[1] == "[pong ]", setup.contains("SUBSCRIBE"), "{request:.60}");
-        if replies[0].contains(cause) {
-            names.extend(request.split(' ').next().map(str::to_owned));
-        }
+    requests.iter().filter_map(|request| refused_name(address, setup, request, cause)).collect()
+}
+
+/// Sends one request of [`refused`]. Returns the name of its command if its error has `cause`.
+fn refused_name(address: SocketAddr, setup: &str, request: &str, cause: &str) -> Option<String> {
+    let mut client = RespClient::connect(address).unwrap();
+    client.tell(setup);
+    for command in setup.split("; ") {
+        // A missing token or a rate limit refuses a `PING` too.
+        let reply = client.next_text();
+        let is_ping_refused = command == "PING" && reply.contains(cause);
+        assert!(!is_error(&reply) || is_ping_refused, "{command}: {reply}");
     }
-    names
+    client.tell(&format!("{request}; PING"));
+    let replies = client.finish();
+    if !replies.iter().rev().skip(1).any(|reply| is_error(reply)) {
+        return None;
+    }
+    assert_eq!(replies.len(), 2, "{setup}; {request:.60}: {replies:?}");
+    assert_eq!(replies[1] == "[pong ]", setup.contains("SUBSCRIBE"), "{request:.60}");
+    let name = request.split(' ').next().unwrap();
+    replies[0].contains(cause).then(|| name.to_owned())
+}
+
+fn is_error(reply: &str) -> bool {
+    let (code, _) = reply.split_once(' ').unwrap_or_default();
+    code.len() >= 3 && code.bytes().all(|byte| byte.is_ascii_uppercase())
 }
 
 #[track_caller]
@@ -128,7 +134,7 @@ fn every_command_without_its_home_or_without_room_gets_one_error() {
     eventually("b misses the home", || client.ask("SET k v").starts_with("TRYAGAIN"));
     assert_among(&refused(b.redis(), "PING", &requests, "TRYAGAIN"), "del hset lpush");
 
-    client.ask(&format!("SELECT 1; SET k {}", "x".repeat(100_000)));
+    assert_eq!(client.ask(&format!("SELECT 1; SET k {}", "x".repeat(100_000))), "OK; OK");
     eventually("the table is full", || client.ask("SET k2 v").starts_with("OOM"));
     assert_among(&refused(b.redis(), "SELECT 1", &requests, "OOM"), "incr hset lpush");
     assert_eq!(client.ask("EXISTS 1"), "0");

@@ -65,7 +65,7 @@ fn messages_pushes_and_watched_writes_reach_other_regions() {
         client
     });
     for (client, job) in waiting.iter_mut().zip(["first", "second"]) {
-        a.ask(&format!("RPUSH jobs {job}"));
+        a.set_up(&format!("RPUSH jobs {job}"));
         assert_eq!(client.next_text(), format!("[jobs {job}]"));
     }
 

@@ -147,8 +147,8 @@ fn a_lost_string_field_or_type_is_listed_restored_and_undone() {
     let [a, b, c] = cluster.all();
     b.define(TABLE, "redis");
     cluster.control_links_of("c", "pause");
-    RespClient::to(a).ask("SET s a; HSET h f a; SADD k a");
-    RespClient::to(c).ask("SET s c; HSET h f c; SET k c");
+    assert_eq!(RespClient::to(a).ask("SET s a; HSET h f a; SADD k a"), "OK; 1; 1");
+    assert_eq!(RespClient::to(c).ask("SET s c; HSET h f c; SET k c"), "OK; 1; OK");
     cluster.control_links_of("c", "resume");
     cluster.converge();
     for (key, path, writes) in [

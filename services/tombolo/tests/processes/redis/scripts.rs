@@ -42,7 +42,7 @@ fn list(client: &mut RespClient, script: &str) -> Vec<String> {
 
 /// Runs a script on a list of one job. Returns its reply, and whether the job is still there.
 fn run_on_job(client: &mut RespClient, script: &str) -> (String, bool) {
-    client.ask("DEL jobs; RPUSH jobs job");
+    client.set_up("DEL jobs; RPUSH jobs job");
     client.send(&[vec!["EVAL", script, "0"]]).unwrap();
     (client.next_text(), client.ask("LLEN jobs") == "1")
 }

@@ -49,8 +49,8 @@ fn all_regions_give_a_named_region_or_its_successor_even_with_a_cut_link() {
     });
     let mut by_pattern = RespClient::at_sentinel(cluster.at("a"));
     let mut by_name = RespClient::to(cluster.at("c"));
-    by_pattern.ask("PSUBSCRIBE *");
-    by_name.ask("SUBSCRIBE +switch-master");
+    assert_eq!(by_pattern.ask("PSUBSCRIBE *"), "[psubscribe * 1]");
+    assert_eq!(by_name.ask("SUBSCRIBE +switch-master"), "[subscribe +switch-master 1]");
     let [b, c] = ["b", "c"].map(|name| address(cluster.at(name)));
     let mut await_switch = |old: &str, new: &str| {
         while by_pattern.next_text() != format!("[pmessage * +switch-master b {old} {new}]") {}
@@ -139,7 +139,7 @@ fn a_region_that_cannot_write_sends_its_clients_away_until_it_can() {
         b.ask("SENTINEL SENTINELS any").matches("flags sentinel").count() == 2
             && b.ask("SENTINEL MASTERS").contains("name any")
     });
-    b.ask("SUBSCRIBE +switch-master");
+    assert_eq!(b.ask("SUBSCRIBE +switch-master"), "[subscribe +switch-master 1]");
 
     disk.fill();
     let write = format!("SET large {}", "v".repeat(500_000));

@@ -66,7 +66,7 @@ fn a_home_sorts_a_long_list_for_another_region() {
     define_with_home(&cluster, 0, "async");
     let mut client = RespClient::to(cluster.at("b"));
     let ids: Vec<_> = (0..6_000).map(|id| id.to_string()).collect();
-    client.ask(&format!("RPUSH ids {}; MSET w7 2 w8 1", ids.join(" ")));
+    client.set_up(&format!("RPUSH ids {}; MSET w7 2 w8 1", ids.join(" ")));
     await_reply(&mut client, "SORT ids BY w* DESC LIMIT 0 3 STORE top", "3");
     assert_eq!(client.ask("SORT_RO top BY nosort GET # GET w*"), "[7 2 8 1 999 nil]");
 }

@@ -14,7 +14,7 @@ use crate::support::{CliRun, RespClient};
 fn streams_merge_without_a_home_and_the_refusal_of_a_group_sets_one() {
     let cluster = start();
     let [mut a, mut b, _] = cluster.all().map(RespClient::to);
-    a.ask("XADD s * n seen; WAIT 2 0");
+    a.set_up("XADD s * n seen; WAIT 2 0");
     isolate(&cluster, "a");
     let mut ids = [a.ask("XADD s * n unseen"), b.ask("XADD s MAXLEN 1 * n unseen")];
     ids.sort_by_key(|id| StreamId::parse(id.as_bytes()));
@@ -56,11 +56,11 @@ fn an_entry_wakes_every_reader_and_one_consumer_in_another_region() {
         await_blocked(cluster.at("b"), count);
         client
     });
-    writer.ask("XADD s 2 n new");
+    assert_eq!(writer.ask("XADD s 2 n new"), "2-0");
     for mut client in [one, other, first] {
         assert_eq!(client.next_text(), "[[s [[2-0 [n new]]]]]");
     }
-    writer.ask("DEL s");
+    assert_eq!(writer.ask("DEL s"), "1");
     assert_eq!(second.next_text(), "UNBLOCKED the stream key no longer exists");
 }
 
@@ -79,7 +79,7 @@ fn the_expiry_of_a_stream_wakes_its_consumers_in_every_region() {
         await_blocked(region, 1);
         consumer
     });
-    writer.ask("PEXPIRE s 400");
+    assert_eq!(writer.ask("PEXPIRE s 400"), "1");
     for mut consumer in consumers {
         assert_eq!(consumer.next_text(), "UNBLOCKED the stream key no longer exists");
     }
@@ -108,9 +108,9 @@ fn a_stranded_delivery_leaves_an_entry_with_one_owner() {
 fn an_import_a_whole_export_and_a_restart_keep_entries_and_groups() {
     let mut cluster = start_alone(&|_| ());
     let (_redis, from, mut source) = start_redis(cluster.folder(), &[]);
-    source.ask("XADD s 1 a 1 a 2; XADD s 2 b 3; XADD s 3 c 4; XDEL s 3; XGROUP CREATE s g 0");
-    source.ask("XREADGROUP GROUP g ann COUNT 1 STREAMS s >; XGROUP CREATECONSUMER s g bo");
-    source.ask("PEXPIREAT s 4102444800000; XGROUP CREATE empty g $ MKSTREAM");
+    source.set_up("XADD s 1 a 1 a 2; XADD s 2 b 3; XADD s 3 c 4; XDEL s 3; XGROUP CREATE s g 0");
+    source.set_up("XREADGROUP GROUP g ann COUNT 1 STREAMS s >; XGROUP CREATECONSUMER s g bo");
+    source.set_up("PEXPIREAT s 4102444800000; XGROUP CREATE empty g $ MKSTREAM");
     let region = cluster.at("a");
     CliRun::standalone(&["import", &from.to_string(), "--to", &region.redis().to_string()])
         .expect(0);
@@ -133,7 +133,7 @@ fn an_import_a_whole_export_and_a_restart_keep_entries_and_groups() {
     let reads = "XINFO STREAM s; XINFO GROUPS s; XPENDING s g; PEXPIRETIME s; XINFO GROUPS empty";
     let mut client = RespClient::to(cluster.at("a"));
     for database in 0..2 {
-        client.ask(&format!("SELECT {database}"));
+        client.set_up(&format!("SELECT {database}"));
         assert_eq!(client.ask(reads), source.ask(reads));
     }
 }

@@ -55,7 +55,7 @@ fn each_mode_of_tracking_gets_its_keys() {
 
     let mut target = RespClient::to(a);
     let id = target.ask("CLIENT ID");
-    target.ask("SUBSCRIBE __redis__:invalidate");
+    assert_eq!(target.ask("SUBSCRIBE __redis__:invalidate"), "[subscribe __redis__:invalidate 1]");
     let redirect = format!("CLIENT GETREDIR; CLIENT TRACKING ON REDIRECT {id}; CLIENT GETREDIR");
     assert_eq!(writer.ask(&redirect), format!("-1; OK; {id}"));
     assert_eq!(writer.ask("GET x; SET x 1"), "nil; OK");

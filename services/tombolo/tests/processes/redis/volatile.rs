@@ -33,7 +33,10 @@ fn a_volatile_cache_evicts_keys_with_a_ttl_and_then_refuses_growth() {
     let [mut client, mut subscriber] = [cluster.at("a"); 2].map(RespClient::to);
     assert_eq!(client.ask("CONFIG GET maxmemory-policy"), "[maxmemory-policy volatile-lru]");
     assert!(client.ask("INFO memory").contains("maxmemory_policy:volatile-lru"));
-    subscriber.ask("CONFIG SET notify-keyspace-events Eex; PSUBSCRIBE __key*");
+    assert_eq!(
+        subscriber.ask("CONFIG SET notify-keyspace-events Eex; PSUBSCRIBE __key*"),
+        "OK; [psubscribe __key* 1]"
+    );
     fill(&mut client, 0..50, "");
     assert!(!fill(&mut client, 1_000..1_100, " EX 900").contains("OOM"));
     eventually("the cache is within its bound", || info(&mut client, "used_memory") <= BOUND);
@@ -75,12 +78,15 @@ fn a_key_that_loses_its_ttl_in_another_region_outlives_its_eviction() {
     let cluster = start();
     define(cluster.at("a"));
     let [mut a, mut b, _] = cluster.all().map(RespClient::to);
-    a.ask("SET s old EX 900; HSET h f 1; EXPIRE h 900; RPUSH l old; EXPIRE l 900");
+    a.set_up("SET s old EX 900; HSET h f 1; EXPIRE h 900; RPUSH l old; EXPIRE l 900");
     assert_eq!(a.ask("SET plain 1 EX 900; WAIT 2 0"), "OK; 2");
     isolate(&cluster, "a");
     assert_eq!(b.ask("PERSIST s; PERSIST h; DEL l; RPUSH l new"), "1; 1; 1; 1");
     let mut subscriber = RespClient::to(cluster.at("a"));
-    subscriber.ask("CONFIG SET notify-keyspace-events Eex; PSUBSCRIBE __key*");
+    assert_eq!(
+        subscriber.ask("CONFIG SET notify-keyspace-events Eex; PSUBSCRIBE __key*"),
+        "OK; [psubscribe __key* 1]"
+    );
     fill(&mut a, 0..150, " EX 900");
     await_reply(&mut a, "EXISTS s h l plain", "0");
     assert!(subscriber.next_text().contains("__keyevent@0__:evicted "));
@@ -101,7 +107,7 @@ fn an_eviction_wakes_the_consumers_of_a_stream() {
     let [mut client, mut consumer] = [a; 2].map(RespClient::to);
     for policy in ["volatile-lru", "allkeys-lru"] {
         CliRun::at(a, &["tables", "alter", "redis-0", "--eviction", policy]).expect(0);
-        client.ask("FLUSHDB; XGROUP CREATE s g $ MKSTREAM; EXPIRE s 900");
+        assert_eq!(client.ask("FLUSHDB; XGROUP CREATE s g $ MKSTREAM; EXPIRE s 900"), "OK; OK; 1");
         consumer.tell("XREADGROUP GROUP g ann BLOCK 0 STREAMS s >");
         await_blocked(a, 1);
         fill(&mut client, 0..150, " EX 900");

@@ -36,6 +36,7 @@ impl RespClient {
     }
 
     /// Sends the words of `line` as one request, and returns the reply.
+    #[must_use]
     #[track_caller]
     pub(crate) fn call(&mut self, line: &str) -> Reply {
         self.send(&[line.split(' ').collect()]).unwrap();
@@ -57,11 +58,23 @@ impl RespClient {
     }
 
     /// Sends a pipeline, and returns its replies in the same form.
+    #[must_use]
     pub(crate) fn ask(&mut self, commands: &str) -> String {
         self.tell(commands);
         commands.split("; ").map(|_| self.next_text()).collect::<Vec<_>>().join("; ")
     }
 
+    /// Sends a pipeline, and asserts that no reply is or contains an error.
+    #[track_caller]
+    pub(crate) fn set_up(&mut self, commands: &str) {
+        self.tell(commands);
+        for command in commands.split("; ") {
+            let reply = self.receive().unwrap();
+            assert!(!has_error(&reply), "{command:.200}: {}", text(&reply));
+        }
+    }
+
+    #[must_use]
     pub(crate) fn next_text(&mut self) -> String {
         text(&self.receive().unwrap())
     }
@@ -72,6 +85,7 @@ impl RespClient {
     }
 
     /// Sends no more, and returns all further replies.
+    #[must_use]
     pub(crate) fn finish(mut self) -> Vec<String> {
         self.stream.shutdown(Shutdown::Write).unwrap();
         core::iter::from_fn(|| match self.receive() {
@@ -107,6 +121,15 @@ impl RespClient {
                 count => self.unread.extend_from_slice(&chunk[..count]),
             }
         }
+    }
+}
+
+/// The reply to `EXEC` holds the errors of its commands.
+fn has_error(reply: &Reply) -> bool {
+    match reply {
+        Reply::Error(_) => true,
+        Reply::Array(all) => all.iter().any(has_error),
+        _ => false,
     }
 }
 

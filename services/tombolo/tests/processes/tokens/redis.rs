@@ -77,8 +77,17 @@ fn the_patterns_of_sort_reach_only_granted_keys() {
     ]);
     let token = issue(a, &json!({"name": "ann", "grants": grants}));
     let [mut ann, mut other] = [a; 2].map(RespClient::to);
-    other.ask(&format!("AUTH {}; SET bob:1 7; HSET bob:h1 f 7; SET public:1 9", create(a, "all")));
-    ann.ask(&format!("AUTH {token}; RPUSH ann:ids 1 2; RPUSH ann:names bob:1; SET ann:2 x"));
+    assert_eq!(
+        other.ask(&format!(
+            "AUTH {}; SET bob:1 7; HSET bob:h1 f 7; SET public:1 9",
+            create(a, "all")
+        )),
+        "OK; OK; 1; OK"
+    );
+    assert_eq!(
+        ann.ask(&format!("AUTH {token}; RPUSH ann:ids 1 2; RPUSH ann:names bob:1; SET ann:2 x")),
+        "OK; 2; 1; OK"
+    );
     assert_eq!(ann.ask("SORT ann:ids BY public:* GET # GET ann:*"), "[2 x 1 nil]");
     for line in [
         "SORT ann:ids BY bob:*",
@@ -223,7 +232,7 @@ fn events_and_invalidations_name_only_granted_keys() {
             .ends_with("OK")
     );
 
-    other.ask(&format!("AUTH {}; PUBLISH __keys secret", create(a, "all")));
+    other.set_up(&format!("AUTH {}; PUBLISH __keys secret", create(a, "all")));
     assert_eq!(
         other.ask("SELECT 1; SET ann:1 v; FLUSHDB; SELECT 0; MSET bob:0 v ann:0 v"),
         "OK; OK; OK; OK; OK"
@@ -239,7 +248,7 @@ fn every_command_that_a_token_forbids_gets_one_error() {
     let cluster = start_alone(&listen_for_redis);
     let a = cluster.at("a");
     let mut all = RespClient::to(a);
-    all.ask(&format!("AUTH {}", create(a, "all")));
+    assert_eq!(all.ask(&format!("AUTH {}", create(a, "all"))), "OK");
     let requests = AllCommands::of(&mut all).with("1");
     assert_eq!(refused(a.redis(), "PING", &requests, "NOAUTH").len(), requests.len() - 4);
 

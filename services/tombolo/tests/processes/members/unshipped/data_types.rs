@@ -61,13 +61,13 @@ fn write_unshipped(c: &LocalRegion, rev: &Value) {
         "SETBIT bits 1030 0",
         "PFADD counted",
     ] {
-        redis.ask(command);
+        redis.set_up(command);
     }
-    redis.ask("SELECT 1; RPUSH list a b");
-    redis.ask("LPOP list");
-    redis.ask("HINCRBY h f 2");
-    redis.ask("MULTI; DEL h; HSET h g 1; EXEC");
-    redis.ask("HDEL h g");
+    assert_eq!(redis.ask("SELECT 1; RPUSH list a b"), "OK; 2");
+    assert_eq!(redis.ask("LPOP list"), "a");
+    redis.set_up("HINCRBY h f 2");
+    redis.set_up("MULTI; DEL h; HSET h g 1; EXEC");
+    assert_eq!(redis.ask("HDEL h g"), "1");
     redis.send(&[vec![&b"SET"[..], b"k\xff", b"\xfe\x00"]]).unwrap();
     assert_eq!(redis.next_text(), "OK");
 }

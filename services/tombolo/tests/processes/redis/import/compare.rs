@@ -24,10 +24,10 @@ fn a_comparison_names_each_difference_and_ignores_encodings() {
         "XADD entries 1-1 f v; XADD groups 1-1 f v; XADD groups 2-1 f v; XGROUP CREATE groups g 0",
         "XREADGROUP GROUP g ann STREAMS groups >; XDEL groups 1-1",
     ] {
-        source.ask(commands);
+        source.set_up(commands);
     }
     import(&route).expect(0);
-    target.ask("DEL hll; PFADD hll a; PEXPIREAT near 4102444802000");
+    target.set_up("DEL hll; PFADD hll a; PEXPIREAT near 4102444802000");
     assert_ne!(target.ask("STRLEN hll"), source.ask("STRLEN hll"));
     assert_eq!(compare(&route).expect(0).out, "18 compared, 0 differing\n");
 
@@ -37,7 +37,7 @@ fn a_comparison_names_each_difference_and_ignores_encodings() {
         "HSET big-hash 0.71 x; ZADD big-zset 5 e7; SREM big-set e7; SADD big-set x; LSET big-list -1 x",
         "DEL entries; XADD entries 1-1 f w; XACK groups g 2-1; SELECT 9",
     ] {
-        target.ask(commands);
+        target.set_up(commands);
     }
     target.send(&[vec![&b"SET"[..], b"\x1b[2J\n\xff", b"1"]]).unwrap();
     assert_eq!(target.next_text(), "OK");

@@ -15,7 +15,7 @@ fn a_follower_brings_every_kind_of_change_to_a_region() {
     let cluster = start_alone(&|_| ());
     let mut source = RealRedis::start(&EVENTS);
     let route = source.to(cluster.at("a").redis());
-    source.ask(
+    source.set_up(
         "MSET a 1 b 2 c 3 d 4 e 5 f 6; SET timed 1 EX 900; XADD log 1-1 f v; XADD log 2-1 f v",
     );
     let mut follower = RunningFollower::start(&route);
@@ -49,18 +49,18 @@ fn a_follower_misses_no_write_during_its_first_copy_and_writes_nothing_to_the_so
     // With the letter `m`, the follower's reads of missing keys raise events.
     let mut source = RealRedis::start(&["--notify-keyspace-events", "KAm"]);
     let mut target = RealRedis::start(&[]);
-    source.ask("MSET a old b old; SELECT 1; SET other 1");
-    source.ask("ACL SETUSER reader on >x ~* &__key*@*__:* +@read +select +info +ping +psubscribe +config|get");
+    source.set_up("MSET a old b old; SELECT 1; SET other 1");
+    source.set_up("ACL SETUSER reader on >x ~* &__key*@*__:* +@read +select +info +ping +psubscribe +config|get");
     let writer = Mutex::new(Some(RespClient::connect(source.address).unwrap()));
     let slow_target = relay(target.address, move |_, requests| {
         if requests.contains("old")
             && let Some(mut writer) = writer.lock().unwrap().take()
         {
-            writer.ask("SET a new; DEL b; SET c new; SELECT 1; SET other 2");
+            writer.set_up("SET a new; DEL b; SET c new; SELECT 1; SET other 2");
         }
         None
     });
-    target.ask("SET unfollowed 1; SELECT 5");
+    target.set_up("SET unfollowed 1; SELECT 5");
     let route = format!("reader:x@{}/0 --to {slow_target}/5", source.address);
     let mut follower = RunningFollower::start(&route);
     assert_eq!(
@@ -68,7 +68,7 @@ fn a_follower_misses_no_write_during_its_first_copy_and_writes_nothing_to_the_so
         "[new nil new]; 2; OK; [unfollowed]"
     );
     // A signal waits for the writes before it.
-    source.ask("SELECT 0; SET a last");
+    source.set_up("SELECT 0; SET a last");
     follower.process.signal(Signal::INT);
     assert!(follower.process.wait_exit().success());
     assert_eq!(target.ask("SELECT 5; GET a"), "OK; last");
@@ -83,14 +83,14 @@ fn a_follower_reconnects_to_either_side_and_finds_what_it_has_missed() {
     let mut cluster = start_alone(&|_| ());
     let mut source = RealRedis::start(&EVENTS);
     let route = source.to(cluster.at("a").redis());
-    source.ask("MSET a 1 b 1 c 1 d 1");
+    source.set_up("MSET a 1 b 1 c 1 d 1");
     let mut follower = RunningFollower::start(&route);
-    source.ask("MULTI; CLIENT KILL TYPE pubsub; DEL a; SET b 2; EXEC");
+    source.set_up("MULTI; CLIENT KILL TYPE pubsub; DEL a; SET b 2; EXEC");
     await_equal(&route);
-    source.ask("MULTI; CLIENT KILL TYPE normal; DEL b; EXEC");
+    source.set_up("MULTI; CLIENT KILL TYPE normal; DEL b; EXEC");
     await_equal(&route);
     cluster.at_mut("a").kill();
-    source.ask("DEL c; SET d 2");
+    source.set_up("DEL c; SET d 2");
     eventually("the follower notices", || follower.process.log().contains("cannot connect"));
     cluster.at_mut("a").start();
     await_equal(&route);
@@ -103,7 +103,7 @@ fn too_many_dirty_keys_are_replaced_by_a_pass() {
         &[&EVENTS[..], &["--client-output-buffer-limit", "pubsub 0 0 0"]].concat(),
     );
     let mut target = RealRedis::start(&[]);
-    source.ask("MSET a 1 b 1");
+    source.set_up("MSET a 1 b 1");
     let mut follower = RunningFollower::start(&source.to(target.address));
     let script = "for i = 1, 33 do local k = string.rep('k', 2^20) .. i; redis.call('SET', k, 1); redis.call('DEL', k) end";
     let requests = [
@@ -125,11 +125,11 @@ fn a_refused_key_is_named_once_and_its_old_value_is_deleted() {
     let mut source = RealRedis::start(&EVENTS);
     let route = source.to(cluster.at("a").redis());
     let mut target = RespClient::to(cluster.at("a"));
-    source.ask("MSET grows small shrinks small");
+    source.set_up("MSET grows small shrinks small");
     let mut follower = RunningFollower::start(&route);
-    source.ask("SETRANGE grows 9000000 x; SETRANGE shrinks 9000000 x");
+    source.set_up("SETRANGE grows 9000000 x; SETRANGE shrinks 9000000 x");
     await_reply(&mut target, "EXISTS grows shrinks", "0");
-    source.ask(&format!("APPEND grows x; SET {} 1; SET shrinks again", "k".repeat(3_000)));
+    source.set_up(&format!("APPEND grows x; SET {} 1; SET shrinks again", "k".repeat(3_000)));
     await_reply(&mut target, "GET shrinks", "again");
     follower.await_status(|status| status["not_written"] == 2);
     assert_eq!(follower.process.log().matches("key \"grows\": ").count(), 1);
@@ -142,13 +142,13 @@ fn a_refused_key_is_named_once_and_its_old_value_is_deleted() {
 fn a_large_key_that_never_rests_arrives_and_is_never_seen_in_part() {
     let mut source = RealRedis::start(&EVENTS);
     let mut target = RealRedis::start(&[]);
-    source.ask(&format!("RPUSH list {}", numbered(2_500, &|n| n.to_string())));
+    source.set_up(&format!("RPUSH list {}", numbered(2_500, &|n| n.to_string())));
     let writer = Mutex::new(RespClient::connect(source.address).unwrap());
     let reader = Mutex::new(RespClient::connect(target.address).unwrap());
     // The list grows before each check of its length. A panic here would end the connection.
     let busy_source = relay(source.address, move |_, requests| {
         if requests.contains("LLEN") {
-            writer.lock().unwrap().ask("RPUSH list more");
+            writer.lock().unwrap().set_up("RPUSH list more");
         }
         let length: usize = reader.lock().unwrap().ask("LLEN list").parse().unwrap();
         assert!(length == 0 || length > 2_500, "{length}");
@@ -168,7 +168,7 @@ fn the_lag_grows_while_the_target_hangs_and_a_second_signal_ends_the_wait() {
     let target = RealRedis::start(&[]);
     let mut follower = RunningFollower::start(&source.to(target.address));
     target.process.signal(Signal::STOP);
-    source.ask("SET a 1");
+    source.set_up("SET a 1");
     follower.await_status(|status| status["lag_ms"].as_u64() > Some(500));
     follower.process.signal(Signal::INT);
     follower.process.stop();

@@ -121,7 +121,7 @@ fn a_busy_server_is_followed_in_and_back_and_compares_equal() {
         send(&mut redis.client, &writes);
     }
     follow_under_load("in", redis.address, region, keys);
-    redis.ask("FLUSHALL");
+    redis.set_up("FLUSHALL");
     follow_under_load("back", region, redis.address, keys);
 }
 
@@ -139,7 +139,7 @@ fn a_change_of_one_field_of_a_large_hash_arrives() {
     let _follower = RunningFollower::start(&redis.to(cluster.at("a").redis()));
     let mut delays = [1, 2, 3, 4, 5].map(|version| {
         let began = Instant::now();
-        redis.ask(&format!("HSET hash f0 {version}"));
+        redis.set_up(&format!("HSET hash f0 {version}"));
         await_reply(&mut region, "HGET hash f0", &version.to_string());
         began.elapsed()
     });

@@ -26,8 +26,14 @@ impl RealRedis {
         Self { process, address, client, _folder: folder }
     }
 
+    #[must_use]
     pub(super) fn ask(&mut self, commands: &str) -> String {
         self.client.ask(commands)
+    }
+
+    #[track_caller]
+    pub(super) fn set_up(&mut self, commands: &str) {
+        self.client.set_up(commands);
     }
 
     /// Returns the arguments of an import from this server.

@@ -15,16 +15,16 @@ fn a_source_without_all_events_is_refused_with_the_name_of_the_setting() {
     let mut source = RealRedis::start(&[]);
     let mut target = RealRedis::start(&[]);
     let route = source.to(target.address);
-    source.ask("SET a 1");
+    source.set_up("SET a 1");
     RunningFollower::spawn(&route).expect_refusal("notify-keyspace-events is \"\"");
     for (letters, shown) in [("Ex", "xE"), ("A", "A"), ("Eg$lshzxe", "g$lshzxeE")] {
-        source.ask(&format!("CONFIG SET notify-keyspace-events {letters}"));
+        source.set_up(&format!("CONFIG SET notify-keyspace-events {letters}"));
         RunningFollower::spawn(&route).expect_refusal(&format!("events is \"{shown}\""));
     }
     assert_eq!(target.ask("DBSIZE"), "0");
-    source.ask("CONFIG SET notify-keyspace-events Eg$lshzxet");
+    source.set_up("CONFIG SET notify-keyspace-events Eg$lshzxet");
     let follower = RunningFollower::start(&route);
-    source.ask("CONFIG SET notify-keyspace-events Ex");
+    source.set_up("CONFIG SET notify-keyspace-events Ex");
     follower.expect_refusal("notify-keyspace-events is \"xE\"");
 }
 
@@ -34,14 +34,14 @@ fn without_config_a_write_that_has_no_event_names_the_setting() {
     let mut source = RealRedis::start(&hosted);
     let target = RealRedis::start(&[]);
     let route = source.to(target.address);
-    source.ask("XADD log 1-1 f v; XGROUP CREATE log g 0; XREADGROUP GROUP g ann STREAMS log >");
+    source.set_up("XADD log 1-1 f v; XGROUP CREATE log g 0; XREADGROUP GROUP g ann STREAMS log >");
     let follower = RunningFollower::start(&route);
     assert!(follower.process.log().contains("notify-keyspace-events cannot be checked"));
     for commands in ["XACK log g 1-1", "SET a 1", "FLUSHDB"] {
-        source.ask(commands);
+        source.set_up(commands);
         await_equal(&route);
     }
-    source.ask("HSET h f v");
+    source.set_up("HSET h f v");
     follower.expect_refusal("sent no events; add the letters \"EA\" to its notify-keyspace-events");
 }
 
@@ -51,20 +51,20 @@ fn a_target_with_other_keys_is_refused_unless_they_may_be_deleted() {
     let mut target = RealRedis::start(&[]);
     let route = source.to(target.address);
     let told = format!("{route} --delete-extra");
-    target.ask("SET a old; SELECT 7; SET precious 1");
+    target.set_up("SET a old; SELECT 7; SET precious 1");
     RunningFollower::spawn(&told).expect_refusal("the source is empty");
-    source.ask("MSET a 1 b 1");
+    source.set_up("MSET a 1 b 1");
     RunningFollower::spawn(&route).expect_refusal("such as \"precious\" in database 7");
     assert_eq!(target.ask("GET precious; SELECT 0; MGET a b"), "1; OK; [old nil]");
     RunningFollower::start(&told).process.stop();
     await_equal(&route);
 
     // A follower starts again without the flag, unless the source has deleted keys meanwhile.
-    source.ask("SET a 2");
-    target.ask("SET list:tombolo-import:1 1");
+    source.set_up("SET a 2");
+    target.set_up("SET list:tombolo-import:1 1");
     RunningFollower::start(&route).process.stop();
     await_equal(&route);
-    source.ask("DEL a");
+    source.set_up("DEL a");
     RunningFollower::spawn(&route).expect_refusal("--delete-extra");
     import(&format!("{route} --delete-extra")).expect(2);
     import(&format!("{route} --follow --compare")).expect(2);
@@ -87,14 +87,14 @@ fn a_source_that_hides_its_identity_or_its_keys_causes_no_deletion() {
     let mut source =
         RealRedis::start(&[&EVENTS[..], &["--rename-command", "SMEMBERS", ""]].concat());
     let mut target = RealRedis::start(&[]);
-    target.ask("SADD set old");
-    source.ask("SET a 1; SADD set new; ACL SETUSER reader on >x ~* &* +@all -info");
+    target.set_up("SADD set old");
+    source.set_up("SET a 1; SADD set new; ACL SETUSER reader on >x ~* &* +@all -info");
     let route = format!("reader:x@{}", source.to(target.address));
     RunningFollower::spawn(&route).expect_refusal("+info");
-    source.ask("ACL SETUSER reader +info");
+    source.set_up("ACL SETUSER reader +info");
     let follower = RunningFollower::start(&route);
     assert!(follower.process.log().contains("key \"set\": ERR unknown command"));
-    source.ask("ACL SETUSER reader -get; SET a 2");
+    source.set_up("ACL SETUSER reader -get; SET a 2");
     follower.expect_refusal("NOPERM");
     assert_eq!(target.ask("GET a; SMEMBERS set"), "1; [old]");
 }
@@ -103,7 +103,7 @@ fn a_source_that_hides_its_identity_or_its_keys_causes_no_deletion() {
 fn a_source_that_restarts_empty_stops_the_follower() {
     let mut source = RealRedis::start(&EVENTS);
     let mut target = RealRedis::start(&[]);
-    source.ask("SET a 1");
+    source.set_up("SET a 1");
     let follower = RunningFollower::start(&format!("{} --delete-extra", source.to(target.address)));
     source.process.kill();
     let port = source.address.port().to_string();
@@ -121,8 +121,8 @@ fn a_source_that_is_swapped_on_any_connection_or_within_a_pass_causes_no_deletio
     let empty = RealRedis::start(&EVENTS);
     let mut target = RealRedis::start(&[]);
     let other = empty.address;
-    source.ask("MSET a 1 b 1");
-    target.ask("MSET a 1 b 1");
+    source.set_up("MSET a 1 b 1");
+    target.set_up("MSET a 1 b 1");
     let to = format!("--to {} --delete-extra", target.address);
     // The second connection is the subscription.
     let proxy = relay(source.address, move |number, _| (number == 1).then_some(other));
@@ -140,14 +140,14 @@ fn a_target_that_is_replaced_is_checked_like_the_first() {
     let mut source = RealRedis::start(&EVENTS);
     let mut target = RealRedis::start(&[]);
     let mut production = RealRedis::start(&[]);
-    production.ask("SET precious 1");
+    production.set_up("SET precious 1");
     let other = production.address;
     let proxy = relay(target.address, move |number, _| (number > 0).then_some(other));
     let follower = RunningFollower::start(&source.to(proxy));
-    source.ask("SET a 1");
+    source.set_up("SET a 1");
     await_reply(&mut target.client, "GET a", "1");
-    target.ask("CLIENT KILL TYPE normal");
-    source.ask("SET a 2");
+    target.set_up("CLIENT KILL TYPE normal");
+    source.set_up("SET a 2");
     follower.expect_refusal("such as \"precious\"");
     assert_eq!(production.ask("KEYS *"), "[precious]");
 }

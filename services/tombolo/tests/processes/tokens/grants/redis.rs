@@ -14,13 +14,16 @@ fn commands_scripts_channels_and_events_honour_all_grants() {
     let [mut all, mut ann, mut events, mut cache] = [a; 4].map(RespClient::to);
     let setup = "CONFIG SET notify-keyspace-events E$; SELECT 1; SET k v; SELECT 0";
     assert_eq!(all.ask(&format!("AUTH {}; {setup}", create(a, "all"))), "OK; OK; OK; OK; OK");
-    ann.ask(&format!("AUTH {token}"));
-    events.ask(&format!("AUTH {token}; SUBSCRIBE __keyevent@0__:set"));
-    cache.ask(&format!(
+    assert_eq!(ann.ask(&format!("AUTH {token}")), "OK");
+    assert_eq!(
+        events.ask(&format!("AUTH {token}; SUBSCRIBE __keyevent@0__:set")),
+        "OK; [subscribe __keyevent@0__:set 1]"
+    );
+    cache.set_up(&format!(
         "HELLO 3 AUTH default {token}; CLIENT TRACKING ON BCAST PREFIX a PREFIX i PREFIX m PREFIX p"
     ));
     for key in KEYS {
-        all.ask(&format!("SET {key} v"));
+        assert_eq!(all.ask(&format!("SET {key} v")), "OK");
         if READABLE.contains(&key) {
             assert_eq!(events.next_text(), format!("[message __keyevent@0__:set {key}]"));
             assert_eq!(cache.next_text(), format!("[invalidate [{key}]]"));
@@ -41,7 +44,7 @@ fn commands_scripts_channels_and_events_honour_all_grants() {
     let replies = ann.ask("SET pub-2 x; DEL pub-2; COPY pub-1 acme-ann-2; SET acme-ann-3 x");
     assert!(replies.starts_with("NOPERM") && replies.ends_with("; 0; 1; OK"), "{replies}");
     assert_eq!(events.next_text(), "[message __keyevent@0__:set acme-ann-3]");
-    events.ask("PSUBSCRIBE acme-*");
+    assert_eq!(events.ask("PSUBSCRIBE acme-*"), "[psubscribe acme-* 2]");
     assert_eq!(ann.ask("PUBLISH acme-ann-c hello"), "1");
     assert_eq!(events.next_text(), "[pmessage acme-* acme-ann-c hello]");
     assert_eq!(ann.ask("FLUSHDB; KEYS *"), "OK; [acme-bob-1 pub-1]");
@@ -49,13 +52,13 @@ fn commands_scripts_channels_and_events_honour_all_grants() {
 
     // A waiter that may only read a queue takes nothing from the next one.
     let mut worker = RespClient::to(a);
-    worker.ask(&format!("AUTH {}", create(a, "worker")));
+    assert_eq!(worker.ask(&format!("AUTH {}", create(a, "worker"))), "OK");
     for (nth, waiter) in [&mut ann, &mut worker].into_iter().enumerate() {
         waiter.tell("BLPOP pub-queue 0");
         let blocked = format!("blocked_clients:{}", nth + 1);
         eventually("it waits", || all.ask("INFO clients").contains(&blocked));
     }
-    all.ask("RPUSH pub-queue job");
+    assert_eq!(all.ask("RPUSH pub-queue job"), "1");
     assert!(ann.next_text().starts_with("NOPERM"));
     assert_eq!(worker.next_text(), "[pub-queue job]");
     assert_eq!(

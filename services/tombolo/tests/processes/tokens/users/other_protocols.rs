@@ -50,12 +50,12 @@ fn redis(region: &LocalRegion, subject: &str) -> RespClient {
 fn cross_redis(region: &LocalRegion, strategy: &Value) {
     region.define_with("redis-0", "redis", strategy);
     let mut admin = RespClient::connect(region.redis()).unwrap();
-    admin.ask(&format!("AUTH {}", region.credentials.token.as_ref().unwrap()));
+    assert_eq!(admin.ask(&format!("AUTH {}", region.credentials.token.as_ref().unwrap())), "OK");
     let fill = "SET K:text 1; HSET K:hash a 1 b 2; RPUSH K:list a b; SADD K:set b c; XADD K:stream 1-1 f v";
     let removals = "HDEL K:hash a; LPOP K:list; SREM K:set b; XDEL K:stream 1-1; EXPIRE K:text 999; DEL K:text";
     for subject in CONDITIONAL.into_iter().chain(["full", "free"]) {
         let own = |commands: &str| commands.replace("K:", &format!("{subject}:"));
-        admin.ask(&own(fill));
+        admin.set_up(&own(fill));
         let mut client = redis(region, subject);
         for command in GROWING {
             let reply = client.ask(&own(command));
