@@ -1,6 +1,7 @@
 //! A refused command has one reply and no effect. Clients pair replies with commands by counting them.
 
 use std::net::SocketAddr;
+use std::thread;
 
 use serde_json::json;
 use tombolo_resp::Reply;
@@ -55,6 +56,22 @@ pub(crate) fn refused(
     cause: &str,
 ) -> Vec<String> {
     requests.iter().filter_map(|request| refused_name(address, setup, request, cause)).collect()
+}
+
+/// Like [`refused`], but sends all requests at once, for refusals that come only after a wait.
+fn refused_together(
+    address: SocketAddr,
+    setup: &str,
+    requests: &[String],
+    cause: &str,
+) -> Vec<String> {
+    thread::scope(|scope| {
+        let senders: Vec<_> = requests
+            .iter()
+            .map(|request| scope.spawn(move || refused_name(address, setup, request, cause)))
+            .collect();
+        senders.into_iter().filter_map(|sender| sender.join().unwrap()).collect()
+    })
 }
 
 /// Sends one request of [`refused`]. Returns the name of its command if its error has `cause`.
@@ -132,7 +149,7 @@ fn every_command_without_its_home_or_without_room_gets_one_error() {
     let mut client = RespClient::to(b);
     let requests = AllCommands::of(&mut client).with("1");
     eventually("b misses the home", || client.ask("SET k v").starts_with("TRYAGAIN"));
-    assert_among(&refused(b.redis(), "PING", &requests, "TRYAGAIN"), "del hset lpush");
+    assert_among(&refused_together(b.redis(), "PING", &requests, "TRYAGAIN"), "del hset lpush");
 
     assert_eq!(client.ask(&format!("SELECT 1; SET k {}", "x".repeat(100_000))), "OK; OK");
     eventually("the table is full", || client.ask("SET k2 v").starts_with("OOM"));
