@@ -232,9 +232,10 @@ mod tests {
         let path = directory.path().join("log");
         let file = File::options().read(true).write(true).open(&path).unwrap();
         let file = LogFile::open(&path, RealFile::unlocked(file)).unwrap();
-        if let Some(writer) = &mut *file.lock() {
-            writer.first = (writer.first + 1) % BLOCK_BYTES;
-        }
+        let mut direct = file.lock();
+        let writer = direct.as_mut().expect("this test needs direct I/O in the temporary folder");
+        writer.first = (writer.first + 1) % BLOCK_BYTES;
+        drop(direct);
         for offset in [0, 3, 6] {
             file.write_all_at(b"abc", offset).unwrap();
         }

@@ -92,9 +92,9 @@ fn feeds_warn_before_their_limit_and_refusals_of_every_mount_count() {
 }
 
 #[test]
-fn a_full_disk_is_critical_and_its_refusals_count_in_every_protocol() {
+fn on_tmpfs_a_full_disk_is_critical_and_its_refusals_count_in_every_protocol() {
     let mut cluster = LocalCluster::unstarted_alone(&listen_for_redis);
-    let Some(disk) = SmallDisk::mount(&cluster.at("a").data_dir) else { return };
+    let disk = SmallDisk::mount(&cluster.at("a").data_dir);
     cluster.at_mut("a").start();
     let a = cluster.at("a");
     a.define("notes", "register");
@@ -122,10 +122,10 @@ fn a_full_disk_is_critical_and_its_refusals_count_in_every_protocol() {
 }
 
 #[test]
-fn scheduled_backups_warn_while_the_next_one_still_fits() {
+fn on_tmpfs_scheduled_backups_warn_while_the_next_one_still_fits() {
     let folder = tempfile::tempdir().unwrap();
     let directory = folder.path().join("backups");
-    let Some(_disk) = SmallDisk::mount(&directory) else { return };
+    let _disk = SmallDisk::mount(&directory);
     let cluster = start_alone(&|settings| {
         settings.backup.directory = directory.to_str().unwrap().parse().unwrap();
         settings.backup.interval = Duration::from_hours(24);
@@ -148,10 +148,10 @@ fn scheduled_backups_warn_while_the_next_one_still_fits() {
 }
 
 #[test]
-fn the_backups_to_come_count_with_their_archives() {
+fn on_tmpfs_the_backups_to_come_count_with_their_archives() {
     let folder = tempfile::tempdir().unwrap();
     let directory = folder.path().join("backups");
-    let Some(_disk) = SmallDisk::mount(&directory) else { return };
+    let _disk = SmallDisk::mount(&directory);
     let cluster = start_alone(&|settings| archive_in(&directory, settings));
     let a = cluster.at("a");
     await_archived(a);

@@ -25,9 +25,9 @@ fn fill_up(disk: &SmallDisk, region: &LocalRegion) {
 }
 
 /// Restarts a region on a full disk, then frees space.
-fn fill_and_restart(mount: impl Fn(&Path) -> Option<SmallDisk>) {
+fn fill_and_restart(mount: impl Fn(&Path) -> SmallDisk) {
     let mut cluster = LocalCluster::unstarted(Distance::None, &|_| {});
-    let Some(disk) = mount(&cluster.at("b").data_dir) else { return };
+    let disk = mount(&cluster.at("b").data_dir);
     cluster.start_together(&["a", "b", "c"]);
     cluster.at("a").define("notes", "register");
     cluster.at("b").put("notes", "before", 1);
@@ -53,24 +53,24 @@ fn fill_and_restart(mount: impl Fn(&Path) -> Option<SmallDisk>) {
 }
 
 #[test]
-fn a_region_restarts_on_a_full_disk_and_writes_once_space_is_freed() {
+fn on_tmpfs_a_region_restarts_on_a_full_disk_and_writes_once_space_is_freed() {
     fill_and_restart(SmallDisk::mount);
 }
 
 #[test]
-fn a_region_restarts_on_a_full_btrfs_disk() {
+fn on_btrfs_a_region_restarts_on_a_full_disk() {
     fill_and_restart(SmallDisk::mount_btrfs);
 }
 
 /// The state exceeds its cache, and is materialized while the disk is full.
 #[test]
-fn a_region_on_a_full_disk_serves_reads_and_stops_cleanly() {
+fn on_tmpfs_a_region_on_a_full_disk_serves_reads_and_stops_cleanly() {
     let mut cluster = LocalCluster::unstarted(Distance::None, &|settings| {
         settings.state.cache_bytes = 1 << 20;
         settings.overlay.seal_bytes = 1 << 20;
         settings.overlay.recent_bytes_max = 0;
     });
-    let Some(disk) = SmallDisk::mount(&cluster.at("b").data_dir) else { return };
+    let disk = SmallDisk::mount(&cluster.at("b").data_dir);
     cluster.start_together(&["a", "b", "c"]);
     cluster.at("a").define("notes", "register");
     let b = cluster.at("b");

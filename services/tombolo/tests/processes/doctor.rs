@@ -94,9 +94,8 @@ fn it_agrees_with_the_console_about_a_dead_home_and_its_remedies_bring_writes_ba
     }
 }
 
-#[test]
-fn it_names_each_fault_of_a_neglected_cluster() {
-    let mut cluster = Initialized::new();
+/// Gives faults to a cluster that has not started. Returns the start of each finding.
+fn neglect(cluster: &Initialized) -> Vec<&'static str> {
     let [a, b, c] = &cluster.regions;
     let nobody = SocketAddr::new(c.api.ip(), 1);
     b.change_settings(&|settings| settings.cluster.regions[2].replication = nobody.into());
@@ -113,23 +112,34 @@ fn it_names_each_fault_of_a_neglected_cluster() {
             b.data_dir.with_file_name("missing").to_str().unwrap().parse().unwrap();
         settings.backup.interval = Duration::from_secs(1);
     });
-    let disk = SmallDisk::mount(&c.data_dir);
-    cluster.start();
-
-    let mut expected = vec![
+    vec![
         "reachability: c reaches b, but b cannot reach c at",
         "settings: items.siblings_max differs",
         "settings: clock.offset_ms differs: -600000 in a; 0 in b and c",
         "clocks: the clock of a is 10 minutes behind",
         "certificates: a certificate of c expires in 5 days",
         "backups: b has no backup",
-    ];
+    ]
+}
+
+#[test]
+fn it_names_each_fault_of_a_neglected_cluster() {
+    let mut cluster = Initialized::new();
+    let expected = neglect(&cluster);
+    cluster.start();
     await_findings(&cluster.regions[0], &expected);
-    if let Some(disk) = &disk {
-        disk.fill();
-        expected.push("space: ");
-        await_findings(&cluster.regions[0], &expected);
-    }
+}
+
+#[test]
+fn on_tmpfs_it_names_a_full_disk_beside_other_faults() {
+    let mut cluster = Initialized::new();
+    let mut expected = neglect(&cluster);
+    let disk = SmallDisk::mount(&cluster.regions[2].data_dir);
+    cluster.start();
+    await_findings(&cluster.regions[0], &expected);
+    disk.fill();
+    expected.push("space: ");
+    await_findings(&cluster.regions[0], &expected);
 }
 
 #[test]

@@ -53,7 +53,7 @@ struct Loss {
 #[derive(Debug)]
 struct Storm {
     /// Declared first, so that it is unmounted before the cluster's folder is removed.
-    small_disk: Option<SmallDisk>,
+    small_disk: SmallDisk,
     cluster: LocalCluster,
     recorder: Arc<Recorder>,
     random: Random,
@@ -119,13 +119,10 @@ impl Storm {
     }
 
     /// Injects and heals faults at intervals counted in operations. Runs for at least `within`, and until
-    /// every possible fault has occurred. Returns the count of each.
+    /// every fault has occurred. Returns the count of each.
     fn run_faults(&mut self, within: Duration) -> BTreeMap<StormFault, usize> {
         let began = Instant::now();
         let mut injected: BTreeMap<_, _> = StormFault::ALL.map(|fault| (fault, 0)).into();
-        if self.small_disk.is_none() {
-            injected.remove(&StormFault::DiskFull);
-        }
         self.recorder.wait_for(OPERATIONS_BEFORE);
         self.copy_one();
         while began.elapsed() < within || injected.values().any(|count| *count == 0) {
@@ -187,8 +184,8 @@ fn count(history: &ClientHistory, is_counted: impl Fn(&RecordedOutcome) -> bool)
 }
 
 #[test]
-fn all_guarantees_hold_in_a_storm_of_faults() {
-    let test = "all_guarantees_hold_in_a_storm_of_faults";
+fn on_tmpfs_all_guarantees_hold_in_a_storm_of_faults() {
+    let test = "on_tmpfs_all_guarantees_hold_in_a_storm_of_faults";
     let seed = TestSeed::of(test, 1);
     let seconds = env::var("TOMBOLO_STORM_SECONDS");
     let seconds = seconds.map_or(SECONDS, |seconds| seconds.parse().unwrap());
@@ -216,11 +213,9 @@ fn all_guarantees_hold_in_a_storm_of_faults() {
 
     let done = count(&history, |outcome| matches!(outcome, RecordedOutcome::Done(_)));
     let unknown = count(&history, |outcome| *outcome == RecordedOutcome::Unknown);
-    let disk =
-        if storm.small_disk.is_some() { "" } else { "; no disk was filled: none may be mounted" };
     let report = format!(
         "{done} operations done, {unknown} not answered or lost, level and read after \
-         {converged:.1?}; {injected:?}{disk}\n"
+         {converged:.1?}; {injected:?}\n"
     );
     std::io::stderr().write_all(report.as_bytes()).unwrap();
 }

@@ -97,9 +97,9 @@ fn a_region_tells_the_reach_of_its_feed_and_whether_its_bytes_end_it() {
 }
 
 #[test]
-fn by_default_the_feed_takes_at_most_a_tenth_of_the_disk() {
+fn on_tmpfs_by_default_the_feed_takes_at_most_a_tenth_of_the_disk() {
     let mut cluster = LocalCluster::unstarted_alone(&small_segments);
-    let Some(_disk) = SmallDisk::mount(&cluster.at("a").data_dir) else { return };
+    let _disk = SmallDisk::mount(&cluster.at("a").data_dir);
     let a = cluster.at_mut("a");
     a.start();
     let region = a.describe();

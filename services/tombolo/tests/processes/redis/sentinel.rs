@@ -121,14 +121,14 @@ fn a_listener_on_all_addresses_names_the_one_that_the_client_has_reached() {
 }
 
 #[test]
-fn a_region_that_cannot_write_sends_its_clients_away_until_it_can() {
+fn on_tmpfs_a_region_that_cannot_write_sends_its_clients_away_until_it_can() {
     let mut cluster = LocalCluster::unstarted(Distance::None, &|settings| {
         listen_for_redis(settings);
         if settings.region.name.as_str() == "b" {
             settings.redis.advertise = "b.example:6379".parse().ok();
         }
     });
-    let Some(disk) = SmallDisk::mount(&cluster.at("a").data_dir) else { return };
+    let disk = SmallDisk::mount(&cluster.at("a").data_dir);
     for name in ["a", "b", "c"] {
         cluster.at_mut(name).start();
     }

@@ -8,9 +8,7 @@ use tombolo_wan::LinkShape;
 
 use super::Storm;
 use crate::identity::OTHER_PORTS;
-use crate::support::{
-    NAMES, Process, SmallDisk, copy_directory, replace_contents, serve_command, tombolo,
-};
+use crate::support::{NAMES, Process, copy_directory, replace_contents, serve_command, tombolo};
 
 /// The one-way delay of each link.
 pub(super) const DELAYS_MS: [(&str, &str, u64); 3] = [("a", "b", 4), ("a", "c", 12), ("b", "c", 9)];
@@ -114,13 +112,10 @@ impl Storm {
                 self.cluster.at(one).control_link(other, "pause");
                 self.active_faults.push(ActiveFault::Paused(one, other));
             }
-            StormFault::DiskFull if healthy.contains(&ON_SMALL_DISK) => match &self.small_disk {
-                Some(disk) => {
-                    disk.fill();
-                    self.active_faults.push(ActiveFault::DiskFull);
-                }
-                None => return false,
-            },
+            StormFault::DiskFull if healthy.contains(&ON_SMALL_DISK) => {
+                self.small_disk.fill();
+                self.active_faults.push(ActiveFault::DiskFull);
+            }
             StormFault::RolledBack => self.roll_back(),
             StormFault::StartedTwice if is_healthy && !self.has_duplicate() => {
                 self.start_twice(region);
@@ -189,7 +184,7 @@ impl Storm {
                 }
                 self.cluster.at(one).control_link(other, "resume");
             }
-            ActiveFault::DiskFull => self.small_disk.iter().for_each(SmallDisk::free),
+            ActiveFault::DiskFull => self.small_disk.free(),
             ActiveFault::Duplicate(_, process) => drop(process),
         }
     }

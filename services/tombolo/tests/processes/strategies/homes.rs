@@ -104,9 +104,9 @@ fn the_tables_of_a_home_move_in_one_change_by_hand_and_by_themselves() {
 }
 
 #[test]
-fn a_home_with_a_full_disk_is_not_ready_and_loses_its_table() {
+fn on_tmpfs_a_home_with_a_full_disk_is_not_ready_and_loses_its_table() {
     let mut cluster = LocalCluster::unstarted(Distance::None, &|_| {});
-    let Some(disk) = SmallDisk::mount(&cluster.at("a").data_dir) else { return };
+    let disk = SmallDisk::mount(&cluster.at("a").data_dir);
     cluster.start_together(&["a", "b", "c"]);
     let [a, b, _] = cluster.all();
     a.define_with("t", "register", &led_by("a", "semi_sync"));

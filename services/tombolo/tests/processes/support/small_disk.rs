@@ -1,14 +1,13 @@
 //! Mounts a small file system for one region's directory, so that a test can fill it.
 //!
-//! Without the right to mount, or without btrfs tools, the check is skipped with a note on standard error.
-//! Any other error fails the test.
+//! A test fails if the machine cannot mount its disk. Start its name with `on_tmpfs_` or `on_btrfs_`, so that
+//! `ops/check` can leave it out there.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Command;
 
-use rustix::io::Errno;
 use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
 
 const SIZE: &std::ffi::CStr = c"size=64m";
@@ -22,32 +21,27 @@ static PIECE: [u8; 64 << 10] = [0; 64 << 10];
 pub(crate) struct SmallDisk(PathBuf);
 
 impl SmallDisk {
-    /// Creates `directory` and mounts a tmpfs on it. Returns `None` if mounting is not allowed.
-    pub(crate) fn mount(directory: &Path) -> Option<Self> {
+    /// Creates `directory` and mounts a tmpfs on it.
+    #[track_caller]
+    pub(crate) fn mount(directory: &Path) -> Self {
         fs::create_dir(directory).unwrap();
-        match mount("tmpfs", directory, "tmpfs", MountFlags::empty(), Some(SIZE)) {
-            Ok(()) => Some(Self(directory.to_owned())),
-            Err(error @ (Errno::PERM | Errno::ACCESS)) => skip(&format!("mounting: {error}")),
-            Err(error) => panic!("{}: {error}", directory.display()),
-        }
+        let mounted = mount("tmpfs", directory, "tmpfs", MountFlags::empty(), Some(SIZE));
+        assert!(mounted.is_ok(), "this test needs the right to mount a tmpfs: {mounted:?}");
+        Self(directory.to_owned())
     }
 
-    /// Mounts a btrfs image from beside the directory. Returns `None` without the permission or the tools.
-    pub(crate) fn mount_btrfs(directory: &Path) -> Option<Self> {
-        // Test the right to mount with a tmpfs first.
-        drop(Self::mount(directory)?);
+    /// Creates `directory` and mounts a btrfs image from beside it.
+    #[track_caller]
+    pub(crate) fn mount_btrfs(directory: &Path) -> Self {
+        fs::create_dir(directory).unwrap();
         let image = directory.with_extension("btrfs");
         File::create(&image).unwrap().set_len(BTRFS_BYTES).unwrap();
-        match Command::new("mkfs.btrfs").arg("-q").arg(&image).output() {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                return skip(&format!("mkfs.btrfs: {error}"));
-            }
-            made => assert_succeeded(&made.unwrap()),
-        }
-        let mounted =
-            Command::new("mount").args(["-o", "loop"]).arg(&image).arg(directory).output();
-        assert_succeeded(&mounted.unwrap());
-        Some(Self(directory.to_owned()))
+        run(Command::new("mkfs.btrfs").arg("-q").arg(&image), "`mkfs.btrfs` of btrfs-progs");
+        run(
+            Command::new("mount").args(["-o", "loop"]).arg(&image).arg(directory),
+            "the right to mount, a loop device and a kernel with btrfs",
+        );
+        Self(directory.to_owned())
     }
 
     /// Uses up all free space.
@@ -80,13 +74,10 @@ impl Drop for SmallDisk {
     }
 }
 
-fn skip(reason: &str) -> Option<SmallDisk> {
-    let message = format!("NOT CHECKED: no disk was filled up ({reason})\n");
-    io::stderr().write_all(message.as_bytes()).unwrap();
-    None
-}
-
+/// Runs a command that must succeed. A failure names what is `needed` for it.
 #[track_caller]
-fn assert_succeeded(output: &Output) {
-    assert!(output.status.success(), "{output:?}");
+fn run(command: &mut Command, needed: &str) {
+    let output = command.output();
+    let has_succeeded = output.as_ref().is_ok_and(|output| output.status.success());
+    assert!(has_succeeded, "this test needs {needed}: {output:?}");
 }

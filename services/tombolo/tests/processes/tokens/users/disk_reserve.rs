@@ -12,14 +12,14 @@ const VALUE_BYTES: usize = 100_000;
 const VALUES_MAX: usize = 1_000;
 
 #[test]
-fn a_user_cannot_fill_the_reserve_of_the_disk() {
+fn on_tmpfs_a_user_cannot_fill_the_reserve_of_the_disk() {
     let mut cluster = LocalCluster::unstarted_alone(&|settings| {
         settings.security.tokens = true;
         configure(settings);
         settings.journal.segment_bytes = 8 << 20;
     });
     let a = cluster.at_mut("a");
-    let Some(_disk) = SmallDisk::mount(&a.data_dir) else { return };
+    let _disk = SmallDisk::mount(&a.data_dir);
     a.start();
     a.credentials.token = Some(recover(a));
     a.define("t", "register");
