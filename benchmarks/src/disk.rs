@@ -75,9 +75,15 @@ pub(crate) fn used_bytes(folder: &Path) -> io::Result<u64> {
     let mut bytes = 0;
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
-        match entry.metadata() {
-            Ok(metadata) if metadata.is_dir() => bytes += used_bytes(&entry.path())?,
-            Ok(metadata) => bytes += metadata.blocks() * BLOCK_BYTES,
+        let used = entry.metadata().and_then(|metadata| {
+            if metadata.is_dir() {
+                used_bytes(&entry.path())
+            } else {
+                Ok(metadata.blocks() * BLOCK_BYTES)
+            }
+        });
+        match used {
+            Ok(used) => bytes += used,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(error),
         }

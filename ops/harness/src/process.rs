@@ -12,7 +12,7 @@ use std::{env, thread};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::wait::POLL_INTERVAL;
-use crate::{WAIT_TIMEOUT, throttle, until};
+use crate::{WAIT_TIMEOUT, eventually, throttle, until};
 
 /// A child process. Dropping it ends the process and waits for it.
 #[derive(Debug)]
@@ -87,6 +87,17 @@ impl Process {
     /// Sends a signal to the process, which must not have been reaped.
     pub fn signal(&self, signal: Signal) {
         kill_process(Pid::from_child(&self.child), signal).unwrap();
+    }
+
+    /// Sends `SIGSTOP`, and waits until all threads have stopped. Until then they may still change files.
+    pub fn suspend(&self) {
+        self.signal(Signal::STOP);
+        eventually("all threads have stopped", || {
+            fs::read_dir(self.proc_file("task")).unwrap().all(|thread| {
+                let status = fs::read_to_string(thread.unwrap().path().join("status"));
+                status.is_ok_and(|status| status.contains("\nState:\tT"))
+            })
+        });
     }
 
     /// Kills the process and waits for it. While `ops/build` trains, it may first exit, and so write its profile.

@@ -45,7 +45,7 @@ fn fork(region: &mut LocalRegion, peers: &[&LocalRegion], unshipped: &str) {
     let [copy, later] = ["copy", "later"].map(|name| directory.with_extension(name));
     control_links("pause");
     // A snapshot from before the last start would begin a new incarnation.
-    region.process().signal(Signal::STOP);
+    region.process().suspend();
     copy_directory(&directory, &copy);
     region.process().signal(Signal::CONT);
     write(region, unshipped, 10);

@@ -1,8 +1,11 @@
-//! Reads, copies and restores the directories of stopped regions.
+//! Reads the directories of regions, and copies and restores those of stopped regions.
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
+
+use super::{WAIT_TIMEOUT, until};
 
 /// Copies the contents of `from` into `to`, which it creates if need be.
 pub(crate) fn copy_directory(from: &Path, to: &Path) {
@@ -27,16 +30,27 @@ pub(crate) fn replace_contents(directory: &Path, copy: &Path) {
     copy_directory(copy, directory);
 }
 
-/// Reads all files below `directory`.
+/// Reads all files below `directory`, whose region may be running.
+///
+/// If a listed file vanishes, the walk starts again: the file may have been renamed, and must not be missed.
+#[track_caller]
 pub(crate) fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let what = format!("all files below {} are read", directory.display());
+    until(WAIT_TIMEOUT, &what, || match read_files(directory) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Err(error.to_string()),
+        read => Ok(read.unwrap()),
+    })
+}
+
+fn read_files(directory: &Path) -> io::Result<BTreeMap<PathBuf, Vec<u8>>> {
     let mut found = BTreeMap::new();
-    for entry in fs::read_dir(directory).unwrap() {
-        let path = entry.unwrap().path();
+    for entry in fs::read_dir(directory)? {
+        let path = entry?.path();
         if path.is_dir() {
-            found.extend(files(&path));
+            found.extend(read_files(&path)?);
         } else {
-            found.insert(path.clone(), fs::read(path).unwrap());
+            found.insert(path.clone(), fs::read(path)?);
         }
     }
-    found
+    Ok(found)
 }
