@@ -32,6 +32,7 @@ struct Db {
     token: String,
 }
 
+#[must_use]
 struct JsonAnswer {
     status: u16,
     body: Value,
@@ -237,7 +238,7 @@ async fn a_long_body_is_refused_before_it_is_sent() {
 async fn compaction_drops_replaced_bodies_and_keeps_the_history() {
     with_database(async |db| {
         let first = db.call("PUT /a", json!({"n": 1})).await.body;
-        db.call("PUT /a", json!({"n": 2, "_rev": first["rev"]})).await;
+        assert_eq!(db.call("PUT /a", json!({"n": 2, "_rev": first["rev"]})).await.status, 201);
         let mut expected = db.get("/a?revs_info=true").await;
         assert_eq!(expected["_revs_info"][1], json!({"rev": first["rev"], "status": "available"}));
         assert_eq!(db.send("POST /_compact", 0, "").await.status, 202);
@@ -284,7 +285,12 @@ async fn an_empty_poll_reads_little_of_other_users_large_changes() {
         let ann = db.add_user("ann:", 20).await;
         let since = ann.now().await;
         for user in 0..50 {
-            db.call(&format!("PUT /user{user}:note"), json!({"text": "x".repeat(50_000)})).await;
+            assert_eq!(
+                db.call(&format!("PUT /user{user}:note"), json!({"text": "x".repeat(50_000)}))
+                    .await
+                    .status,
+                201
+            );
         }
         let work = ann.poll(&since, 20).await;
         assert_eq!(work.scanned_items, 40);
@@ -298,7 +304,7 @@ async fn lists_jump_over_the_checkpoints_of_other_devices() {
     with_database(async |db| {
         db.add_user("", 3).await;
         // This id sorts before all local documents.
-        db.call("POST /", json!({"_id": "\0"})).await;
+        assert_eq!(db.call("POST /", json!({"_id": "\0"})).await.status, 201);
         let scanned = &db.metrics.scanned;
         for devices in [0..20, 20..200] {
             db.put_each(devices.map(|device| format!("_local/{device}"))).await;
@@ -339,9 +345,9 @@ async fn a_push_in_slices_is_checked_whole_and_sees_each_document_as_it_was() {
 #[actix_rt::test]
 async fn a_long_read_waits_for_memory_and_then_misses_nothing() {
     with_database(async |db| {
-        db.call("PUT /a", json!({})).await;
-        db.call("PUT /b/f", json!("x".repeat(1_200_000))).await;
-        db.call("PUT /c", json!({})).await;
+        assert_eq!(db.call("PUT /a", json!({})).await.status, 201);
+        assert_eq!(db.call("PUT /b/f", json!("x".repeat(1_200_000))).await.status, 201);
+        assert_eq!(db.call("PUT /c", json!({})).await.status, 201);
         let budget = db.region.memory();
         for (line, body) in [
             ("GET /b/f?", json!({})),
@@ -381,7 +387,10 @@ async fn a_bulk_get_without_a_revision_gives_every_leaf_and_the_winner_first() {
             json!({"_id": "a", "_rev": "1-c"}),
             json!({"_id": "a", "_rev": "3-z", "_deleted": true}),
         ];
-        db.call("POST /_bulk_docs", json!({"new_edits": false, "docs": leaves})).await;
+        assert_eq!(
+            db.call("POST /_bulk_docs", json!({"new_edits": false, "docs": leaves})).await.status,
+            201
+        );
         let read = db.call("POST /_bulk_get", json!({"docs": [{"id": "a"}]})).await.body;
         assert_eq!(read["results"][0]["docs"], json!(leaves.map(|leaf| json!({"ok": leaf}))));
     })

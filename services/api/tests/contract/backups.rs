@@ -32,9 +32,9 @@ async fn a_backup_matches_the_digest_and_updates_metrics() {
     let root = tempfile::tempdir().unwrap();
     let running = with_backups(root.path()).await;
     for key in ["a", "b", "c"] {
-        running.put(&format!("/v1/tables/reg/items/{key}"), "1").await;
+        running.put(&format!("/v1/tables/reg/items/{key}"), "1").await.assert_success();
     }
-    running.delete("/v1/tables/reg/items/c").await;
+    running.delete("/v1/tables/reg/items/c").await.assert_success();
     assert_eq!(metric(&running, "tombolo_backup_last_success_time_seconds").await, None);
     let path = root.path().join("2026/first");
     let reply = back_up(&running, &json!({"path": path})).await;

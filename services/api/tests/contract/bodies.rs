@@ -22,7 +22,7 @@ async fn a_value_comes_back_as_it_was_sent() {
         let read = running.get(PATH).await;
         assert!(read.text().contains(&format!(r#""value":{value},"version""#)), "{value}");
     }
-    running.put(PATH, " { \"a\" : [ 1 , 2 ] } \n").await;
+    running.put(PATH, " { \"a\" : [ 1 , 2 ] } \n").await.assert_success();
     assert!(running.get(PATH).await.text().contains(r#""value":{"a":[1,2]},"#));
     running.stop().await;
 }

@@ -57,7 +57,7 @@ async fn an_unchanged_item_is_not_sent_again() {
     assert_eq!((same.status, same.header("etag")), (304, Some(&*first)));
     assert!(same.body.is_empty() && same.header("tombolo-session").is_some());
     assert_eq!(read("If-Match").await.json()["value"], 1);
-    running.put(ITEM, "2").await;
+    running.put(ITEM, "2").await.assert_success();
     assert_eq!(read("If-None-Match").await.json()["value"], 2);
     assert_eq!(read("If-Match").await.refusal(), refused(412, "version_mismatch"));
     running.stop().await;
@@ -89,7 +89,7 @@ async fn wildcard_conditions_require_presence_or_absence() {
     let there = put_if(&running, ITEM, "If-None-Match: *", "2").await;
     assert_eq!(there.refusal(), refused(412, "version_mismatch"));
     assert_eq!(put_if(&running, ITEM, "If-Match: *", "3").await.status, 200);
-    running.delete(ITEM).await;
+    running.delete(ITEM).await.assert_success();
     assert_eq!(put_if(&running, ITEM, "If-None-Match: *", "4").await.status, 201);
     let odd = put_if(&running, ITEM, "If-None-Match: \"x\"", "5").await;
     assert_eq!(odd.refusal(), refused(400, "bad_header"));
@@ -159,7 +159,7 @@ async fn deletions_that_replace_nothing_do_not_accumulate() {
     let path = "/v1/tables/sib/items/k";
     let before =
         format!("If-Match: {}\r\n", tag(&running.put("/v1/tables/sib/items/l", "0").await));
-    running.put(path, "1").await;
+    running.put(path, "1").await.assert_success();
     for _ in 0..5 {
         assert_eq!(running.call("DELETE", path, &before, "").await.status, 204);
     }
@@ -179,7 +179,7 @@ async fn a_version_that_never_arrives_is_a_mismatch_except_for_siblings() {
         [("reg", refused(412, "version_mismatch")), ("sib", refused(503, "stale_replica"))]
     {
         let item = format!("/v1/tables/{table}/items/k");
-        running.put(&item, "1").await;
+        running.put(&item, "1").await.assert_success();
         let path = format!("{item}?wait_ms=1");
         assert_eq!(put_if(&running, &path, &only, "2").await.refusal(), expected);
         let read = running.call("GET", &path, &format!("{only}\r\n"), "").await;
@@ -264,7 +264,7 @@ async fn an_idempotent_write_among_siblings_repeats_its_response() {
 async fn an_idempotent_write_is_retryable_after_an_unmet_concern() {
     let running = Running::start_partitioned_with_short_timeout().await;
     // The definition times out on the absent region, but the table exists here.
-    running.put("/v1/tables/cnt", r#"{"type":"counter"}"#).await;
+    running.define_pending("cnt", r#"{"type":"counter"}"#).await;
     let path = "/v1/tables/cnt/items/k?w=2&timeout_ms=1";
     let patch = async |headers: &str| {
         let headers = format!("Content-Type: application/json\r\n{headers}");
@@ -290,7 +290,7 @@ async fn an_idempotent_request_runs_once_and_repeats_its_response() {
     let idempotent = "Content-Type: application/json\r\nIdempotency-Key: one\r\n";
     let patch = async |path, body| running.call("PATCH", path, idempotent, body).await;
     let first = patch(counter, r#"{"increment":3}"#).await;
-    running.patch(counter, r#"{"increment":10}"#).await;
+    running.patch(counter, r#"{"increment":10}"#).await.assert_success();
     let again = patch(counter, r#"{"increment":3}"#).await;
     assert_eq!((again.status, &again.body), (first.status, &first.body));
     assert_eq!(tag(&again), tag(&first));
@@ -315,10 +315,10 @@ async fn only_applied_requests_are_remembered() {
     let idempotent = "Content-Type: application/json\r\nIdempotency-Key: one\r\nIf-Match: *\r\n";
     let refusal = running.call("PUT", ITEM, idempotent, "1").await;
     assert_eq!(refusal.refusal(), refused(412, "version_mismatch"));
-    running.put(ITEM, "0").await;
+    running.put(ITEM, "0").await.assert_success();
     assert_eq!(running.call("PUT", ITEM, idempotent, "1").await.status, 200);
     // The item has changed since, but the condition held on the first attempt.
-    running.delete(ITEM).await;
+    running.delete(ITEM).await.assert_success();
     assert_eq!(running.call("PUT", ITEM, idempotent, "1").await.status, 200);
     assert_eq!(running.get(ITEM).await.status, 404);
     running.stop().await;

@@ -10,9 +10,9 @@ const ITEM: &str = "/v1/tables/best/items/k";
 async fn with_lost(lower: u32) -> Running {
     let running = Running::start().await;
     running.define("best", r#"{"type":"register","resolver":"max"}"#).await;
-    running.put(ITEM, "100").await;
+    running.put(ITEM, "100").await.assert_success();
     for value in 1..=lower {
-        running.put(ITEM, &value.to_string()).await;
+        running.put(ITEM, &value.to_string()).await.assert_success();
     }
     running
 }
@@ -49,8 +49,8 @@ async fn a_record_has_the_winner_the_loser_and_the_reason() {
 #[actix_rt::test]
 async fn pages_follow_each_other_to_the_end() {
     let running = with_lost(5).await;
-    running.put("/v1/tables/best/items/other", "2").await;
-    running.put("/v1/tables/best/items/other", "1").await;
+    running.put("/v1/tables/best/items/other", "2").await.assert_success();
+    running.put("/v1/tables/best/items/other", "1").await.assert_success();
     for query in ["?table=best", "?"] {
         let mut seen = Vec::new();
         let mut cursor = String::new();
@@ -180,7 +180,7 @@ async fn a_settlement_is_done_on_the_version_that_its_author_saw() {
     }
     assert_eq!(list(&running, "?state=open").await.0, records[1..]);
     // A deleted item is absent, but still has a version.
-    running.delete(ITEM).await;
+    running.delete(ITEM).await.assert_success();
     let history = running.get(&format!("{ITEM}/history")).await;
     let on_deleted = format!("If-Match: {}", history.header("etag").unwrap());
     assert_eq!(dismiss(&paths[1], "If-Match: *").await.refusal(), refused(412, "version_mismatch"));
@@ -192,8 +192,8 @@ async fn a_settlement_is_done_on_the_version_that_its_author_saw() {
 async fn an_idempotent_settlement_runs_once_and_repeats_its_response() {
     let running = Running::start_with(|settings| settings.items.conflicts_max = 1).await;
     running.define("best", r#"{"type":"register","resolver":"max"}"#).await;
-    running.put(ITEM, "100").await;
-    running.put(ITEM, "1").await;
+    running.put(ITEM, "100").await.assert_success();
+    running.put(ITEM, "1").await.assert_success();
     let id = list(&running, "").await.0[0]["id"].as_str().unwrap().to_owned();
     let idempotent = async |action: &str| {
         let path = format!("/v1/conflicts/{id}/{action}");
@@ -211,7 +211,7 @@ async fn an_idempotent_settlement_runs_once_and_repeats_its_response() {
     assert_eq!(list(&running, "").await.0[0]["state"], "open");
     // The response is repeated even after the conflict is gone.
     for lower in ["2", "3"] {
-        running.put(ITEM, lower).await;
+        running.put(ITEM, lower).await.assert_success();
     }
     assert_eq!(settle(&running, &id, "dismiss").await.refusal(), refused(404, "no_such_conflict"));
     assert_eq!(idempotent("dismiss").await.body, first.body);
@@ -240,7 +240,7 @@ async fn the_next_write_drops_excess_conflicts() {
     let running = Running::start_with(|settings| settings.items.conflicts_max = 2).await;
     running.define("best", r#"{"type":"register","resolver":"max"}"#).await;
     for value in ["9", "1", "2", "3", "4"] {
-        running.put(ITEM, value).await;
+        running.put(ITEM, value).await.assert_success();
     }
     let lost = list(&running, "").await.0;
     let lost: Vec<_> = lost.iter().map(|record| record["lost"]["value"].as_i64()).collect();
@@ -260,7 +260,7 @@ async fn a_history_lists_writes_and_conflicts() {
         assert_eq!(history["conflicts"], json!(list(&running, "").await.0));
     }
     running.define("hits", r#"{"type":"counter"}"#).await;
-    running.patch("/v1/tables/hits/items/h", r#"{"increment":3}"#).await;
+    running.patch("/v1/tables/hits/items/h", r#"{"increment":3}"#).await.assert_success();
     let counter = running.get("/v1/tables/hits/items/h/history").await.json();
     let totals: Vec<_> = counter["totals"].as_object().unwrap().values().collect();
     assert_eq!(totals, [&json!("3")]);

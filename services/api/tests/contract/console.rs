@@ -29,7 +29,7 @@ async fn a_form_acts_only_from_the_own_site_and_counts_as_one_request() {
     assert_eq!(exchange(admin, renamed.as_bytes()).await.refusal(), refused(403, "foreign_host"));
     assert_eq!(running.call("POST", PAUSE, FORM, PEER).await.status, 404);
     assert_eq!(call(admin, "POST", "/console", FORM, PEER).await.status, 405);
-    call(admin, "GET", &format!("{PAUSE}?{PEER}"), "", "").await;
+    assert_eq!(call(admin, "GET", &format!("{PAUSE}?{PEER}"), "", "").await.status, 200);
     assert!(!is_paused(&running));
 
     assert_eq!(from(&format!("http://{admin}")).await.status, 303);

@@ -35,7 +35,7 @@ async fn a_counter_begins_with_its_first_operation_and_ends_with_delete() {
 async fn operands_are_refused_by_kind() {
     let running = Running::with_tables().await;
     let path = "/v1/tables/cnt/items/hits";
-    running.patch(path, r#"{"increment":9007199254740991}"#).await;
+    running.patch(path, r#"{"increment":9007199254740991}"#).await.assert_success();
     for (patch, status, code) in [
         (r#"{"increment":1}"#, 422, "counter_overflow"),
         (r#"{"increment":99999999999999999999}"#, 422, "counter_overflow"),

@@ -163,7 +163,7 @@ async fn a_max_table_keeps_and_returns_the_largest_value() {
 #[actix_rt::test]
 async fn a_min_table_keeps_the_smallest_value() {
     let running = with_table(r#"{"type":"register","resolver":"min"}"#).await;
-    running.put(ITEM, r#""b""#).await;
+    running.put(ITEM, r#""b""#).await.assert_success();
     assert_eq!(running.put(ITEM, "[]").await.json()["value"], "b");
     assert_eq!(running.put(ITEM, "7").await.json()["value"], 7);
     assert_eq!(running.put(ITEM, "null").await.json()["value"], Value::Null);
@@ -173,8 +173,8 @@ async fn a_min_table_keeps_the_smallest_value() {
 #[actix_rt::test]
 async fn one_sibling_is_shown_as_a_plain_value() {
     let running = with_table(r#"{"type":"register","resolver":"siblings"}"#).await;
-    running.put(ITEM, "1").await;
-    running.put(ITEM, "2").await;
+    running.put(ITEM, "1").await.assert_success();
+    running.put(ITEM, "2").await.assert_success();
     let shown = running.get(ITEM).await.json();
     assert_eq!((&shown["value"], shown.get("siblings")), (&json!(2), None));
     assert_eq!(running.delete(ITEM).await.status, 204);

@@ -11,9 +11,9 @@ async fn a_detail_names_the_key_the_table_or_the_cause() {
     let alice = "/v1/tables/users/items/alice";
     let nobody = "/v1/tables/users/item?key=nobody";
     let once = "/v1/tables/once/items/a%2Fb";
-    running.put(once, "1").await;
+    running.put(once, "1").await.assert_success();
     let first = running.put(alice, "1").await;
-    running.put(alice, "2").await;
+    running.put(alice, "2").await.assert_success();
     let stale = format!("If-Match: {}\r\n", first.header("etag").unwrap());
     let absent = "If-None-Match: *\r\n";
     let present = "If-Match: *\r\n";

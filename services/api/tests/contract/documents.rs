@@ -31,7 +31,10 @@ async fn a_document_takes_a_merge_patch_or_operations() {
     let operated = running.patch(ITEM, &operations.to_string()).await;
     assert_eq!(operated.json()["value"], json!({"tags": ["x"], "views": 2}));
     let entry = json!({"table": "docs", "key": "k", "patch": {"increment": {"/views": 1}}});
-    running.call("POST", "/v1/transactions", "", &json!({"writes": [entry]}).to_string()).await;
+    running
+        .call("POST", "/v1/transactions", "", &json!({"writes": [entry]}).to_string())
+        .await
+        .assert_success();
     assert_eq!(running.get(ITEM).await.json()["value"]["views"], 3);
     let history = running.get(&format!("{ITEM}/history")).await;
     check(&document, ("GET", "/v1/tables/{table}/items/{key}/history"), &history);
@@ -66,7 +69,10 @@ async fn the_paths_of_conflicts_count_towards_the_size_of_a_page() {
     let name = "n".repeat(1_000_000);
     for key in 0..5 {
         for value in [2, 1] {
-            running.put(&format!("{ITEM}{key}"), &format!(r#"{{"{name}":{value}}}"#)).await;
+            running
+                .put(&format!("{ITEM}{key}"), &format!(r#"{{"{name}":{value}}}"#))
+                .await
+                .assert_success();
         }
     }
     let page = running.get("/v1/conflicts").await.json();

@@ -37,7 +37,7 @@ pub(crate) fn column(list: &Value, name: &str) -> Value {
 async fn a_transaction_writes_all_its_entries_and_answers_their_versions() {
     let running = Running::with_tables().await;
     let seen = running.put("/v1/tables/reg/items/seen", "1").await.json()["version"].clone();
-    running.put("/v1/tables/reg/items/old", "1").await;
+    running.put("/v1/tables/reg/items/old", "1").await.assert_success();
     let writes = json!([
         {"table": "reg", "key": "a/b", "put": null, "if_none_match": "*"},
         {"table": "cnt", "key": "n", "patch": {"increment": 2}},

@@ -49,12 +49,12 @@ fn examples(document: &Value) -> Vec<(&str, &str)> {
 /// Makes a conflict for `operation` to settle, and returns its id.
 async fn conflict_for(running: &Running, operation: &str) -> String {
     for value in ["2", "1"] {
-        running.put(&format!("/v1/tables/max/items/{operation}"), value).await;
+        running.put(&format!("/v1/tables/max/items/{operation}"), value).await.assert_success();
     }
     let listed = running.get(&format!("/v1/conflicts?table=max&key={operation}")).await.json();
     let id = listed["conflicts"][0]["id"].as_str().unwrap();
     if operation == "undo_conflict" {
-        running.call("POST", &format!("/v1/conflicts/{id}/dismiss"), "", "").await;
+        running.call("POST", &format!("/v1/conflicts/{id}/dismiss"), "", "").await.assert_success();
     }
     id.to_owned()
 }
@@ -83,9 +83,11 @@ async fn every_call_has_a_curl_example_that_works() {
             example = example.replace("TOKEN_ID", token["id"].as_str().unwrap());
         }
         if example.contains("users") {
-            alone.delete("/v1/tables/users").await;
+            // An earlier example may have left the table.
+            let dropped = alone.delete("/v1/tables/users").await;
+            assert!(matches!(dropped.status, 204 | 404), "{dropped:?}");
             alone.define("users", r#"{"type":"register"}"#).await;
-            alone.put("/v1/tables/users/items/alice", "1").await;
+            alone.put("/v1/tables/users/items/alice", "1").await.assert_success();
         }
         let running = if example.contains("eu-west") { &with_peer } else { &alone };
         for command in example.lines() {

@@ -34,7 +34,7 @@ async fn writes_and_reads_show_the_deadline_until_it_is_cleared() {
         running.get("/v1/tables/cnt/items").await.json()["items"][0]["expires_at"],
         deadline
     );
-    running.patch(&format!("{path}?ttl_ms=none"), one).await;
+    running.patch(&format!("{path}?ttl_ms=none"), one).await.assert_success();
     assert_eq!(running.get(path).await.json().get("expires_at"), None);
     running.stop().await;
 }
@@ -76,7 +76,7 @@ async fn a_ttl_is_refused_if_it_is_malformed_unsupported_or_new_to_its_idempoten
 #[actix_rt::test]
 async fn no_answer_shows_an_expired_item() {
     let running = Running::with_tables().await;
-    running.put("/v1/tables/reg/items/stays", "1").await;
+    running.put("/v1/tables/reg/items/stays", "1").await.assert_success();
     let path = "/v1/tables/reg/items/k";
     let written = running.put(&format!("{path}?ttl_ms=1"), "1").await;
     until(&running, path, |body| body["code"] == "no_such_item").await;
@@ -97,8 +97,8 @@ async fn no_answer_shows_an_expired_item() {
 #[actix_rt::test]
 async fn a_count_drops_when_an_item_expires_without_a_write() {
     let running = Running::with_tables().await;
-    running.put("/v1/tables/reg/items/stays", "1").await;
-    running.put("/v1/tables/reg/items/k?ttl_ms=300", "1").await;
+    running.put("/v1/tables/reg/items/stays", "1").await.assert_success();
+    running.put("/v1/tables/reg/items/k?ttl_ms=300", "1").await.assert_success();
     let count = async || {
         loop {
             let counts =

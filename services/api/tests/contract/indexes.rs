@@ -20,7 +20,7 @@ async fn with_orders() -> Running {
         [("a", &c7, 10), ("b", &c7, 9), ("c", &seven, 1), ("d", &json!("7"), 1), ("e", &c7, 11)]
     {
         let order = json!({"customer": customer, "day": day});
-        running.put(&format!("{SCAN}/{key}"), &order.to_string()).await;
+        running.put(&format!("{SCAN}/{key}"), &order.to_string()).await.assert_success();
     }
     until(&running, INDEXES, |body| body["indexes"][0]["state"] == "ready").await;
     running
@@ -63,15 +63,18 @@ async fn parameters_select_and_order_the_items() {
 async fn an_index_through_an_array_is_built_from_stored_items_and_follows_their_changes() {
     let running = with_orders().await;
     let a = format!("{SCAN}/a");
-    running.put(&a, r#"{"lines":[{"sku":"tea"},{"sku":"mug"},{"sku":"tea"}]}"#).await;
-    running.put(&format!("{SCAN}/b"), r#"{"lines":[{},{"sku":"tea"}]}"#).await;
+    running
+        .put(&a, r#"{"lines":[{"sku":"tea"},{"sku":"mug"},{"sku":"tea"}]}"#)
+        .await
+        .assert_success();
+    running.put(&format!("{SCAN}/b"), r#"{"lines":[{},{"sku":"tea"}]}"#).await.assert_success();
     let indexes = r#"{"indexes":{"by_sku":{"fields":["/lines/*/sku"]}}}"#;
-    running.patch("/v1/tables/orders", indexes).await;
+    running.patch("/v1/tables/orders", indexes).await.assert_success();
     until(&running, INDEXES, |body| body["indexes"][1]["state"] == "ready").await;
     let by_sku = format!("{INDEXES}/by_sku");
     assert_eq!(keys(&running, &by_sku, "equal=tea").await, "ab");
     assert_eq!(keys(&running, &by_sku, "from=a").await, "ab");
-    running.put(&a, r#"{"lines":[{"sku":"mug"}]}"#).await;
+    running.put(&a, r#"{"lines":[{"sku":"mug"}]}"#).await.assert_success();
     assert_eq!(keys(&running, &by_sku, "equal=tea").await, "b");
     running.stop().await;
 }

@@ -56,7 +56,7 @@ async fn an_item_is_created_read_replaced_and_deleted() {
 async fn head_answers_as_get_does_without_the_body() {
     let running = Running::with_tables().await;
     let path = "/v1/tables/reg/items/alice";
-    running.put(path, r#""a value""#).await;
+    running.put(path, r#""a value""#).await.assert_success();
     for path in [path, "/v1/tables", "/v1/tables/reg", "/v1/region", "/livez", "/readyz"] {
         let get = running.get(path).await;
         let head = running.call("HEAD", path, "", "").await;

@@ -55,7 +55,7 @@ async fn a_minimal_answer_still_shows_the_siblings_that_its_version_covers() {
     let path = "/v1/tables/cart/items/k";
     let first = running.put(path, "1").await;
     let on_first = format!("{MINIMAL}If-Match: {}\r\n", first.header("etag").unwrap());
-    running.call("PUT", path, &on_first, "2").await;
+    running.call("PUT", path, &on_first, "2").await.assert_success();
     let beside = running.call("PUT", path, &on_first, "3").await;
     assert_eq!(beside.json()["siblings"].as_array().unwrap().len(), 2);
     assert_eq!(beside.header("preference-applied"), None);
@@ -106,7 +106,10 @@ async fn a_settled_conflict_whose_values_were_not_kept_is_repeated_with_the_curr
     let running = with_large_set().await;
     running.define("best", r#"{"type":"register","resolver":"max"}"#).await;
     for letter in ["b", "a"] {
-        running.put("/v1/tables/best/items/k", &json!(letter.repeat(20_000)).to_string()).await;
+        running
+            .put("/v1/tables/best/items/k", &json!(letter.repeat(20_000)).to_string())
+            .await
+            .assert_success();
     }
     let conflicts = running.get("/v1/conflicts").await.json();
     let path =

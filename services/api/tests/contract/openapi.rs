@@ -178,7 +178,7 @@ async fn conditional_and_idempotent_requests_match_the_document() {
     }
     running.define("sib", r#"{"type":"register","resolver":"siblings"}"#).await;
     let first = running.put("/v1/tables/sib/items/k", "1").await;
-    running.put("/v1/tables/sib/items/k", "2").await;
+    running.put("/v1/tables/sib/items/k", "2").await.assert_success();
     let tag = first.header("etag").unwrap();
     let beside = format!("Content-Type: application/json\r\nIf-Match: {tag}\r\n");
     assert_eq!(running.call("PUT", "/v1/tables/sib/items/k", &beside, "3").await.status, 200);

@@ -25,8 +25,8 @@ async fn a_digest_covers_the_visible_items() {
     };
     let empty = digest("").await.json();
     assert_eq!((&empty["items"], &empty["exceptions"]), (&json!(0), &json!([])));
-    running.put("/v1/tables/reg/items/a", "1").await;
-    running.patch("/v1/tables/cnt/items/b", r#"{"increment":1}"#).await;
+    running.put("/v1/tables/reg/items/a", "1").await.assert_success();
+    running.patch("/v1/tables/cnt/items/b", r#"{"increment":1}"#).await.assert_success();
 
     let all = digest("").await.json();
     let region = running.get("/v1/region").await.json();
@@ -39,8 +39,8 @@ async fn a_digest_covers_the_visible_items() {
     assert_eq!(digest("?table=absent").await.refusal(), refused(404, "no_such_table"));
     assert_eq!(digest("?table=A").await.refusal(), refused(400, "bad_table_name"));
 
-    running.delete("/v1/tables/reg/items/a").await;
-    running.delete("/v1/tables/cnt/items/b").await;
+    running.delete("/v1/tables/reg/items/a").await.assert_success();
+    running.delete("/v1/tables/cnt/items/b").await.assert_success();
     let emptied = digest("").await.json();
     assert_eq!((&emptied["items"], &emptied["digest"]), (&json!(0), &empty["digest"]));
     running.stop().await;

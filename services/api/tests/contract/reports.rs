@@ -112,7 +112,7 @@ async fn counts_span_slices_and_follow_deletions_and_settlements() {
             assert!(writes.join_all().await.iter().all(Result::is_ok));
         }
     }
-    running.put("/v1/tables/best/items/extra", "1").await;
+    running.put("/v1/tables/best/items/extra", "1").await.assert_success();
     let counts = async || {
         let mut counts = report(&running, "/v1/counts", |counts| counts["counting"] == false).await;
         let bytes = counts["tables"][0].as_object_mut().unwrap().remove("bytes").unwrap();
@@ -134,7 +134,7 @@ async fn series_cover_routes_and_links_and_an_outage_keeps_its_start() {
     let running = Running::start_partitioned(|_| {}).await;
     let since = async || report(&running, "/v1/links", |_| true).await["links"][0]["since"].take();
     let down_since = since().await;
-    running.get("/livez").await;
+    assert_eq!(running.get("/livez").await.status, 200);
     let livez_series = |series: &Value| {
         series["routes"]
             .as_array()

@@ -155,7 +155,7 @@ async fn a_misplaced_filter_or_lifetime_is_refused() {
 #[actix_rt::test]
 async fn a_region_reports_its_identity_and_progress() {
     let running = Running::with_tables().await;
-    running.put("/v1/tables/reg/items/k", "1").await;
+    running.put("/v1/tables/reg/items/k", "1").await.assert_success();
     let region = running.get("/v1/region").await.json();
     assert_eq!(region["region"], "us-east");
     assert_eq!(region["pid"], std::process::id());

@@ -34,7 +34,7 @@ async fn a_resolver_is_installed_read_listed_and_deleted() {
     assert_eq!(running.get("/v1/resolvers").await.refusal(), refused(404, "no_such_route"));
 
     assert_eq!(on(&running, "DELETE", "f", "").await.refusal(), refused(409, "resolver_in_use"));
-    running.delete("/v1/tables/t").await;
+    running.delete("/v1/tables/t").await.assert_success();
     assert_eq!(on(&running, "DELETE", "f", "").await.status, 204);
     for (method, name) in [("GET", "f"), ("DELETE", "f"), ("GET", "F"), ("DELETE", "F")] {
         let reply = on(&running, method, name, "").await;
@@ -84,7 +84,7 @@ async fn a_table_takes_a_function_only_if_it_fits() {
     const INDEXES: &str = r#""indexes":{"i":{"fields":["/a"]}}"#;
     const MOVE: &str = r#""resolver":"custom","function":"f""#;
     let running = Running::start().await;
-    on(&running, "PUT", "f", SOURCE).await;
+    on(&running, "PUT", "f", SOURCE).await.assert_success();
     running.define("plain", r#"{"type":"register"}"#).await;
     running.define("largest", r#"{"type":"register","resolver":"max"}"#).await;
     running.define("hits", r#"{"type":"counter"}"#).await;

@@ -70,8 +70,8 @@ async fn deletions_tables_and_conflicts_are_recognized_as_well() {
         twice("PUT", "/v1/tables/best", r#"{"type":"register","resolver":"max"}"#).await,
         201
     );
-    running.put("/v1/tables/best/items/k", "2").await;
-    running.put("/v1/tables/best/items/k", "1").await;
+    running.put("/v1/tables/best/items/k", "2").await.assert_success();
+    running.put("/v1/tables/best/items/k", "1").await.assert_success();
     let conflicts = running.get("/v1/conflicts").await.json();
     let id = conflicts["conflicts"][0]["id"].as_str().unwrap();
     assert_eq!(twice("POST", &format!("/v1/conflicts/{id}/dismiss"), "").await, 200);

@@ -43,8 +43,11 @@ async fn pages(running: &Running, query: &str) -> Vec<Vec<String>> {
 #[actix_rt::test]
 async fn an_item_is_on_the_page_as_it_is_on_its_own() {
     let running = Running::with_tables().await;
-    running.put(&format!("{ITEMS}/a%2Fb"), r#"{"n":12345678901234567890.10}"#).await;
-    running.patch("/v1/tables/cnt/items/hits", r#"{"increment":3}"#).await;
+    running
+        .put(&format!("{ITEMS}/a%2Fb"), r#"{"n":12345678901234567890.10}"#)
+        .await
+        .assert_success();
+    running.patch("/v1/tables/cnt/items/hits", r#"{"increment":3}"#).await.assert_success();
     for (table, key) in [("reg", "a%2Fb"), ("cnt", "hits")] {
         let item = running.get(&format!("/v1/tables/{table}/items/{key}")).await;
         let page = running.get(&format!("/v1/tables/{table}/items")).await;
@@ -119,17 +122,17 @@ async fn prefix_from_and_to_bound_every_page() {
 #[actix_rt::test]
 async fn pages_skip_deleted_items_and_see_new_writes() {
     let running = filled(&["a", "b", "c", "d"]).await;
-    running.delete(&format!("{ITEMS}/b")).await;
+    running.delete(&format!("{ITEMS}/b")).await.assert_success();
     let (keys, next) = page(&running, "limit=2").await;
     assert_eq!(keys, ["a", "c"]);
     // These keys are after, at and before the cursor.
-    running.put(&format!("{ITEMS}/e"), "1").await;
-    running.delete(&format!("{ITEMS}/c")).await;
-    running.put(&format!("{ITEMS}/b"), "1").await;
+    running.put(&format!("{ITEMS}/e"), "1").await.assert_success();
+    running.delete(&format!("{ITEMS}/c")).await.assert_success();
+    running.put(&format!("{ITEMS}/b"), "1").await.assert_success();
     let rest = page(&running, &format!("cursor={}", next.unwrap())).await;
     assert_eq!(rest, (vec!["d".to_owned(), "e".to_owned()], None));
-    running.delete(&format!("{ITEMS}/d")).await;
-    running.delete(&format!("{ITEMS}/e")).await;
+    running.delete(&format!("{ITEMS}/d")).await.assert_success();
+    running.delete(&format!("{ITEMS}/e")).await.assert_success();
     // Only tombstones follow this full page, so it is the last.
     assert_eq!(page(&running, "limit=2").await.1, None);
     running.stop().await;
@@ -237,7 +240,7 @@ async fn many_deleted_items_take_several_calls_and_end() {
     };
     all(Operation::Put(JsonText::parse(b"1").unwrap())).await;
     all(Operation::Delete).await;
-    running.put(&format!("{ITEMS}/z"), "1").await;
+    running.put(&format!("{ITEMS}/z"), "1").await.assert_success();
     let first: Value = running.get(ITEMS).await.json();
     assert_eq!(first["items"], json!([]));
     assert_eq!(pages(&running, "").await, [&[][..], &["z"]]);

@@ -50,7 +50,7 @@ async fn a_token_records_writes_and_reads() {
         session(&running.get(ITEM).await),
         Session::from_parts(VersionVector::new(), own(1))
     );
-    running.put("/v1/tables/reg/items/other", "2").await;
+    running.put("/v1/tables/reg/items/other", "2").await.assert_success();
     assert_eq!(session(&running.delete(ITEM).await), Session::from_parts(own(3), own(3)));
 
     // A 404 records the deletion in the session too.
@@ -130,7 +130,7 @@ async fn a_token_cannot_be_forged_without_the_secret() {
 #[actix_rt::test]
 async fn a_region_behind_the_session_refuses_reads_and_writes() {
     let running = Running::with_tables().await;
-    running.put(ITEM, "1").await;
+    running.put(ITEM, "1").await.assert_success();
     let header = format!("Tombolo-Session: {}\r\n", ahead());
     let call = async |method: &str, query: &str| {
         running.call(method, &format!("{ITEM}?wait_ms=20&{query}"), &header, "2").await
@@ -181,7 +181,7 @@ async fn a_session_covers_table_changes() {
 #[actix_rt::test]
 async fn writes_lost_with_an_incarnation_are_reported_once() {
     let running = Running::with_tables().await;
-    running.put(ITEM, "1").await;
+    running.put(ITEM, "1").await.assert_success();
     let lost = unseen("us-east");
     let header = format!("Tombolo-Session: {}\r\n", token_with_write(lost));
     for method in ["GET", "PUT"] {
@@ -228,7 +228,7 @@ async fn waiting_requests_are_bounded() {
 #[actix_rt::test]
 async fn a_write_that_too_few_regions_hold_stays_and_says_so() {
     let running = Running::start_partitioned_with_short_timeout().await;
-    running.put("/v1/tables/reg", r#"{"type":"register"}"#).await;
+    running.define_pending("reg", r#"{"type":"register"}"#).await;
     let unmet = running.put(&format!("{ITEM}?w=2&timeout_ms=20"), "1").await;
     assert_eq!(unmet.refusal(), refused(504, "write_concern_unmet"));
     let problem = unmet.problem();
@@ -254,7 +254,7 @@ async fn a_list_of_tokens_is_joined_into_one() {
         running.call("GET", path, &format!("Tombolo-Session: {tokens}\r\n"), "").await
     };
     let wrote = token(&running.put("/v1/tables/reg/items/a", "1").await);
-    running.put("/v1/tables/reg/items/b", "1").await;
+    running.put("/v1/tables/reg/items/b", "1").await.assert_success();
     let read = token(&running.get("/v1/tables/reg/items/b").await);
     let both = token(&with("/v1/tables/reg/items/b", &wrote).await);
     assert_eq!(token(&with("/livez", &format!("{wrote}, {read}")).await), both);

@@ -39,6 +39,7 @@ pub(crate) struct Running {
 
 /// A raw HTTP response.
 #[derive(Debug)]
+#[must_use]
 pub(crate) struct Reply {
     pub(crate) status: u16,
     pub(crate) head: String,
@@ -322,6 +323,11 @@ impl Reply {
 
     pub(crate) fn text(&self) -> &str {
         core::str::from_utf8(&self.body).unwrap()
+    }
+
+    #[track_caller]
+    pub(crate) fn assert_success(&self) {
+        assert!(matches!(self.status, 200..300), "{self:?}");
     }
 
     /// The body of a success.

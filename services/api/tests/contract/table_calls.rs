@@ -52,8 +52,8 @@ async fn an_idempotent_call_runs_once_despite_later_changes() {
 #[actix_rt::test]
 async fn a_key_that_was_given_to_another_call_is_refused_and_does_nothing() {
     let running = Running::start().await;
-    idempotent(&running, "PUT", "one", REGISTER).await;
-    idempotent(&running, "PATCH", "one", SESSION).await;
+    idempotent(&running, "PUT", "one", REGISTER).await.assert_success();
+    idempotent(&running, "PATCH", "one", SESSION).await.assert_success();
     let before = vector(&running).await;
     for (method, body) in [
         ("PUT", r#"{"type":"counter"}"#),
@@ -144,7 +144,7 @@ async fn a_drop_waits_for_its_write_concern() {
     assert_eq!(running.get(USERS).await.status, 200);
 
     for (headers, retryable) in [("", false), ("Idempotency-Key: one\r\n", true)] {
-        running.put(USERS, REGISTER).await;
+        running.define_pending("users", REGISTER).await;
         let unmet = running.call("DELETE", &end("w=2&timeout_ms=1"), headers, "").await;
         let problem = unmet.problem();
         assert_eq!((unmet.status, &problem["code"]), (504, &"write_concern_unmet".into()));
@@ -158,7 +158,7 @@ async fn a_drop_waits_for_its_write_concern() {
     let again = running.call("DELETE", &end("w=2&timeout_ms=1"), headers, "").await;
     assert_eq!(again.problem()["code"], "write_concern_unmet");
 
-    running.put(USERS, REGISTER).await;
+    running.define_pending("users", REGISTER).await;
     let here = running.delete(&end("w=1")).await;
     assert_eq!((here.status, here.header("tombolo-acks")), (204, Some("us-east")));
     running.stop().await;

@@ -27,7 +27,7 @@ impl Db {
 async fn an_unstorable_document_is_forbidden_alone_and_counted() {
     with_settings(small_limits, async |db| {
         let stored = json!({"_id": "bad", "_rev": "1-a", "_attachments": {"f": drawing(0)}});
-        db.push(&stored.to_string()).await;
+        assert_eq!(db.push(&stored.to_string()).await.body, json!([]));
         let child = r#""_revisions":{"start":2,"ids":["b","a"]}"#;
         let names = (0..1_100).map(|nth| (format!("{nth:01000}"), json!({"data": ""})));
         let faults = [
@@ -106,7 +106,7 @@ async fn a_document_that_is_full_of_conflicts_fails_the_push_until_one_is_settle
         }
         assert_eq!(db.push(&leaf(8).to_string()).await.status, 507);
         assert_eq!(db.call("PUT /a?new_edits=false", leaf(8)).await.status, 507);
-        db.send("DELETE /a?rev=1-0", 0, "").await;
+        assert_eq!(db.send("DELETE /a?rev=1-0", 0, "").await.status, 200);
         assert_eq!(db.push(&leaf(8).to_string()).await.body, json!([]));
         assert_eq!(db.metrics.unstorable.get(), 0);
     })

@@ -198,7 +198,11 @@ async fn an_index_shows_only_granted_keys_and_no_count_of_others() {
     let definition = r#"{"type":"register","indexes":{"by_n":{"fields":["/n"]}}}"#;
     secured.root.define("app_rows", definition).await;
     for key in ["al%2F1", "bo"] {
-        secured.root.send("PUT", &format!("/v1/tables/app_rows/items/{key}"), r#"{"n":1}"#).await;
+        secured
+            .root
+            .send("PUT", &format!("/v1/tables/app_rows/items/{key}"), r#"{"n":1}"#)
+            .await
+            .assert_success();
     }
     let index = loop {
         let index = holder.get("/v1/tables/app_rows/indexes").await.json()["indexes"][0].take();

@@ -41,7 +41,7 @@ impl Secured {
         let mut stream = TcpStream::connect(address).await.unwrap();
         let request = format!("{line} HTTP/1.1\r\nHost: localhost\r\n{rest}");
         stream.write_all(&space::addressed(request)).await.unwrap();
-        self.root.at(address).get("/livez").await;
+        assert_eq!(self.root.at(address).get("/livez").await.status, 200);
         stream
     }
 }
@@ -138,7 +138,10 @@ async fn the_consoles_stream_ends_with_logout_or_revocation() {
     let (mut first, cookie) = open().await;
     let (mut second, _) = open().await;
     let ended = "event: ended\ndata: \n\n\r\n0\r\n\r\n";
-    browser(&secured).with(&cookie).send("POST", "/console/logout", "").await;
+    assert_eq!(
+        browser(&secured).with(&cookie).send("POST", "/console/logout", "").await.status,
+        303
+    );
     read_until(&mut first, ended).await;
     secured.revoke(&id).await;
     read_until(&mut second, ended).await;
@@ -151,7 +154,7 @@ async fn in_http2_a_revocation_ends_its_download_and_upload_but_not_the_connecti
     let secured = Secured::start_patient(|settings| http2::offer_tls(settings, &authority)).await;
     let long = "/v1/tables/reg/items/long";
     let new = "/v1/tables/reg/items/new";
-    secured.root.send("PUT", long, &format!("\"{}\"", "v".repeat(500_000))).await;
+    secured.root.send("PUT", long, &format!("\"{}\"", "v".repeat(500_000))).await.assert_success();
     for listener in [secured.running.api, secured.running.admin] {
         let (id, bearer) = secured.administrator().await;
         let (mut client, _) = http2::connect(listener, &authority).await;
@@ -190,7 +193,11 @@ async fn the_feed_finishes_a_long_event_before_its_last_comment() {
     let secured = Secured::start_with(|settings| http2::offer_tls(settings, &authority)).await;
     let value = format!("\"{}\"", "v".repeat(500_000));
     for key in ["first", "second"] {
-        secured.root.send("PUT", &format!("/v1/tables/reg/items/{key}"), &value).await;
+        secured
+            .root
+            .send("PUT", &format!("/v1/tables/reg/items/{key}"), &value)
+            .await
+            .assert_success();
     }
     let (id, bearer) = secured.administrator().await;
     let (mut client, _) = http2::connect(secured.running.api, &authority).await;

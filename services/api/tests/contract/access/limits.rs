@@ -81,6 +81,6 @@ async fn a_token_gets_another_connection_when_one_closes() {
     assert!(reply.header("retry-after").is_some());
     assert_eq!(secured.root.get("/v1/tables").await.status, 200);
     drop(held);
-    until(&holder, 200).await;
+    assert_eq!(until(&holder, 200).await.status, 200);
     secured.stop().await;
 }

@@ -36,7 +36,7 @@ async fn a_session_opens_only_pages_and_ends_with_logout_or_revocation() {
     assert_eq!(first.send("POST", "/console/logout", "").await.status, 303);
     assert_eq!(first.get("/console/audit").await.status, 401);
     assert_eq!(second.get("/console/audit").await.status, 200);
-    secured.root.send("DELETE", &format!("/v1/tokens/{id}"), "").await;
+    secured.root.send("DELETE", &format!("/v1/tokens/{id}"), "").await.assert_success();
     assert_eq!(second.get("/console/audit").await.status, 401);
 
     let audit = secured.root.get(&space::in_default("/v1/audit")).await.json();

@@ -39,7 +39,11 @@ async fn pages_name_the_readable_keys_of_their_table_and_prefix() {
 async fn the_feed_takes_its_parameters_as_a_form() {
     let secured = Secured::start().await;
     for key in ["a%20%C3%A9", "b"] {
-        secured.root.send("PUT", &format!("/v1/tables/reg/items/{key}"), "1").await;
+        secured
+            .root
+            .send("PUT", &format!("/v1/tables/reg/items/{key}"), "1")
+            .await
+            .assert_success();
     }
     let reader = secured.holder(json!({"scopes": ["read"]})).await;
     let post = async |query: &str, form: &str| {

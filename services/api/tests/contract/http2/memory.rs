@@ -24,7 +24,7 @@ fn fill(budget: &MemoryBudget, purpose: Purpose, free_bytes: usize) -> Reservati
 async fn unread_answers_get_further_streams_refused_but_not_a_quiet_client() {
     let (running, authority) =
         start(|settings| settings.region.memory_bytes_max = MEMORY_BYTES_MIN).await;
-    running.put(ITEM, &format!("\"{}\"", "v".repeat(30_000))).await;
+    running.put(ITEM, &format!("\"{}\"", "v".repeat(30_000))).await.assert_success();
     let budget = running.region().memory();
     let others = fill(budget, Purpose::Connections, 256 << 10);
 
