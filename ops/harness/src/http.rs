@@ -41,6 +41,7 @@ pub struct HttpClient {
 
 /// A response of any status.
 #[derive(Debug)]
+#[must_use]
 pub struct HttpReply {
     /// The status code.
     pub status: u16,

@@ -31,7 +31,8 @@ pub(crate) fn wait_for_voters(region: &RegionClient, voters: &[&str]) {
 /// Returns true if a majority agrees on a new table in time, even if not all members confirm it.
 fn defines(region: &LocalRegion, table: &str) -> bool {
     let path = format!("/v1/tables/{table}");
-    region.call("PUT", &path, Some(&json!({"type": "register"})));
+    let defined = region.call("PUT", &path, Some(&json!({"type": "register"})));
+    assert!(matches!(defined.status, 200 | 201 | 503), "{defined:?}");
     region.call("GET", &path, None).status == 200
 }
 

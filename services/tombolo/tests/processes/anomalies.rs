@@ -48,7 +48,7 @@ fn attempts_in_three_regions_are_reported_with_calls_that_correct_them_once() {
     a.define("points", "counter");
     a.define("stock", "bounded_counter");
     a.define_as("pages", &json!({"type": "document", "fields": {"/views": {"type": "counter"}}}));
-    a.call("PATCH", &points, Some(&json!({"increment": 100})));
+    a.call("PATCH", &points, Some(&json!({"increment": 100}))).expect(200);
     CliRun::at(a, &["put", "stock", "tea", r#"{"value":90}"#]).expect(0);
     cluster.converge();
     for region in cluster.all() {

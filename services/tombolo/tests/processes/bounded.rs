@@ -37,7 +37,7 @@ fn a_bounded_read_sees_all_writes_older_than_its_bound() {
     let mut acknowledged = Vec::new();
     while began.elapsed() < 3 * bound {
         let value = acknowledged.len() + 1;
-        a.call("PUT", &item("notes", "k"), Some(&json!(value)));
+        a.call("PUT", &item("notes", "k"), Some(&json!(value))).expect(200);
         acknowledged.push((Instant::now(), value));
         let requested_at = Instant::now();
         let reply = read(b, "max_staleness_ms=400&wait_ms=5000");

@@ -115,9 +115,9 @@ fn on_tmpfs_a_full_disk_is_critical_and_its_refusals_count_in_every_protocol() {
     assert!(replies.contains("OOM") && replies.ends_with("; 1"), "{replies}");
     assert_eq!(refused(), 2);
     let entry = |key| json!({"table": "notes", "key": key, "put": 1});
-    a.call("POST", "/v1/batch", Some(&json!({"writes": [entry("x"), entry("y")]})));
+    a.call("POST", "/v1/batch", Some(&json!({"writes": [entry("x"), entry("y")]}))).expect(507);
     assert_eq!(refused(), 3);
-    a.call("POST", "/couch/docs/_bulk_docs", Some(&json!({"docs": [{"_id": "x"}]})));
+    a.call("POST", "/couch/docs/_bulk_docs", Some(&json!({"docs": [{"_id": "x"}]}))).expect(507);
     assert_eq!(refused(), 4);
 }
 

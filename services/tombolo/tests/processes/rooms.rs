@@ -105,9 +105,9 @@ fn a_deletion_a_dropped_table_and_a_stop_close_sockets() {
     a.put("docs", "old", "a");
     let [deleted, dropped, stopped] =
         ["docs/old", "drafts/k", "docs/k"].map(|it| RawEditor::join(a, it));
-    a.call("DELETE", &item("docs", "old"), None);
+    a.call("DELETE", &item("docs", "old"), None).expect(204);
     assert_eq!(deleted.closed(), "4404 The document was deleted");
-    a.call("DELETE", "/v1/tables/drafts", None);
+    a.call("DELETE", "/v1/tables/drafts", None).expect(204);
     assert_eq!(dropped.closed(), "4404 The table was dropped");
     assert_eq!(RawEditor::connect(a, "drafts/k", None).err(), Some(404));
     a.define("drafts", "counter");

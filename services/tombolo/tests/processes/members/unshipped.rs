@@ -83,7 +83,8 @@ fn writes_of_other_regions_are_listed_and_only_unconfirmed_ones_are_void() {
     c.increment("orders", "k", 2);
     eventually("c has the changes of b", || {
         // The answer is an error, because a does not confirm the table.
-        b.call("PUT", "/v1/tables/late?timeout_ms=200", Some(&json!({"type": "set"})));
+        let late = b.call("PUT", "/v1/tables/late?timeout_ms=200", Some(&json!({"type": "set"})));
+        assert_eq!(late.expect(503)["code"], "definition_pending");
         c.value("notes", "of_b") == 1 && c.call("GET", "/v1/tables/late", None).status == 200
     });
     cluster.at_mut("b").kill();

@@ -111,13 +111,16 @@ fn write_marker(region: &LocalRegion, step: &str) -> Option<String> {
 }
 
 /// Makes an outsider gather all that it can learn from its peers.
-fn inspect(outsider: &LocalRegion) {
+fn inspect(outsider: &LocalRegion, outside: &str) {
     for path in ["/v1/cluster", "/v1/audit", "/v1/events", "/metrics", "/console/spaces"] {
         let reply = outsider.call_admin("GET", path);
         assert!(reply.status == 200 && !reply.text().contains(MARKER), "{path}: {reply:?}");
     }
-    outsider.call_admin("GET", "/spaces/eu/console/conflicts");
-    CliRun::at(outsider, &["doctor"]);
+    let status = if outside == "relay" { 200 } else { 421 };
+    outsider.call_admin("GET", "/spaces/eu/console/conflicts").expect(status);
+    // The code is 4 if there are findings.
+    let doctor = CliRun::at(outsider, &["doctor"]);
+    assert!(matches!(doctor.code, 0 | 4), "{doctor:?}");
     outsider.call_admin("POST", "/v1/verify").expect(200);
 }
 
@@ -160,7 +163,7 @@ fn keeps_the_marker(outside: &str) -> Capture {
     a.control_link("b", "pause");
     eu.control_link("b", "pause");
     write("cut", &[&a, &b, &c, &d]);
-    inspect(&d);
+    inspect(&d, outside);
     a.control_link("b", "resume");
     eu.control_link("b", "resume");
 
@@ -171,7 +174,9 @@ fn keeps_the_marker(outside: &str) -> Capture {
     b.start();
     await_ready(&b, "eu");
     eventually("a verification repairs the item", || {
-        eu.call_admin("POST", "/v1/verify");
+        // Another verification may be running.
+        let verified = eu.call_admin("POST", "/v1/verify");
+        assert!(matches!(verified.status, 200 | 409), "{verified:?}");
         eu_at_b.value("notes", &damaged) == MARKER
     });
     back_up(&eu_at_b, &backups(&b).join("spaces/eu/first"));
@@ -191,7 +196,7 @@ fn keeps_the_marker(outside: &str) -> Capture {
         });
     }
     write("moved", &[&a, &b, &c, &d]);
-    inspect(&d);
+    inspect(&d, outside);
 
     let eu_at_c = c.in_space("eu");
     for key in &keys {

@@ -23,16 +23,19 @@ pub(crate) struct CliRun {
 
 impl CliRun {
     /// Runs `tombolo` against `region`.
+    #[must_use]
     pub(crate) fn at(region: &RegionClient, arguments: &[&str]) -> Self {
         Self::with_input(region, arguments, "")
     }
 
     /// Runs `tombolo` against `region`, with `input` on standard input.
+    #[must_use]
     pub(crate) fn with_input(region: &RegionClient, arguments: &[&str], input: &str) -> Self {
         Self::run(region.command(tombolo()).args(arguments), input)
     }
 
     /// Runs `tombolo` with no region address in its environment.
+    #[must_use]
     pub(crate) fn standalone(arguments: &[&str]) -> Self {
         Self::run(tombolo().args(arguments), "")
     }

@@ -128,7 +128,8 @@ fn a_member_and_a_witness_agree_over_tls() {
     cluster.at_mut("a").kill();
     let [_, b, witness] = cluster.all();
     eventually("the second agrees with the witness", || {
-        b.call("PUT", "/v1/tables/notes", Some(&json!({"type": "register"})));
+        let defined = b.call("PUT", "/v1/tables/notes", Some(&json!({"type": "register"})));
+        assert!(matches!(defined.status, 200 | 201 | 503), "{defined:?}");
         b.call("GET", "/v1/tables/notes", None).status == 200
     });
     assert!(witness.metric(PLAIN_CONNECTIONS) == 0.0);

@@ -114,6 +114,8 @@ fn too_many_dirty_keys_are_replaced_by_a_pass() {
         vec!["EXEC"],
     ];
     source.client.send(&requests).unwrap();
+    let replies = [(); 5].map(|()| source.client.next_text());
+    assert_eq!(replies, ["OK", "QUEUED", "QUEUED", "QUEUED", "[1 2 nil]"]);
     await_reply(&mut target.client, "MGET a b", "[nil 2]");
     follower.process.stop();
     assert!(!follower.process.log().contains("reconnecting"));

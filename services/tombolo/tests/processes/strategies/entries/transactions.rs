@@ -130,7 +130,9 @@ fn a_void_transaction_is_not_confirmed_because_its_first_table_was_dropped() {
     let dropped = std::thread::spawn(move || client.call("DELETE", "/v1/tables/accounts", None));
     eventually("it is dropped", || c.call("GET", "/v1/tables/accounts", None).status == 404);
     reconnect(&cluster, "a");
-    dropped.join().unwrap().unwrap();
+    // The confirmation of `a` may come too late for the answer.
+    let dropped = dropped.join().unwrap().unwrap();
+    assert!(dropped.status == 204 || dropped.body["code"] == "definition_pending", "{dropped:?}");
     assert_refused(&pending.join().unwrap(), 504, "write_concern_unmet", "applied_locally");
     cluster.converge();
     assert_eq!(a.value("transfers", "t1"), Value::Null);
