@@ -48,9 +48,12 @@ fn further_grants_join_the_first_and_are_all_listed() {
         let form = "name=ci&scopes=read&grants=write:a,b:al:1%0D%0A%0D%0A";
         let grants = json!([{"scopes": ["read"], "tables": null, "key_prefix": null},
             {"scopes": ["write"], "tables": ["a", "b"], "key_prefix": "al:1"}]);
-        mock.request("/console/tokens/new", Some(form)).await;
+        mock.edit(OWN, "tokens", |it| *it = json!({"id": "t2", "token": "s3cret"}));
+        assert_eq!(mock.request("/console/tokens/new", Some(form)).await.status, 200);
         let body: Value = serde_json::from_slice(&mock.calls.lock().unwrap()[0].body).unwrap();
         assert_eq!(body, json!({"name": "ci", "grants": grants}));
+
+        let mock = Mock::healthy();
         let command = mock.page(&format!("/console/tokens/command?{form}")).await;
         assert_has(&command, &["--grant", "read:*", "write:a,b:al:1"]);
         mock.edit(OWN, "tokens", |answer| answer["tokens"][0]["grants"] = grants);

@@ -70,8 +70,8 @@ fn principals_share_no_notice_and_no_answer_of_a_peer() {
     run(async {
         let mock = Mock::healthy();
         mock.sign_in("ada", Grant::ALL);
-        mock.request("/console/links/pause", Some("peer=eu-west")).await;
-        mock.page("/console/map").await;
+        assert_eq!(mock.request("/console/links/pause", Some("peer=eu-west")).await.status, 303);
+        assert_has(&mock.page("/console/map").await, &["cell-eu-west_us-east"]);
         for (id, is_shown) in [("bob", false), ("ada", true)] {
             mock.sign_in(id, Grant::ALL);
             let page = text(mock.request("/console/map?notice=1", None).await);
