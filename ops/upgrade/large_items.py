@@ -1,4 +1,4 @@
-"""Large collections, which are stored in pages. 0.3.0 stores them as whole rows, which convert at their next write.
+"""Large collections, which are stored in pages.
 
 Each kind has two items. Every release writes `written`. Only the old one writes `kept`.
 """

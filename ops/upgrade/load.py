@@ -15,13 +15,12 @@ PAUSE_S = 0.3
 
 
 class Client(threading.Thread):
-    def __init__(self, name: str, region: Region, has_space: bool) -> None:
+    def __init__(self, name: str, region: Region) -> None:
         super().__init__(name=name, daemon=True)
         self.rest = rest_load.RestWriter(name, region)
         self.couch = couch_load.CouchWriter(name, region)
         self.redis = [redis_load.RedisWriter(name, region, database) for database in REDIS_DATABASES]
         self.space = space.SpaceWriter(name, region)
-        self.has_space = has_space
         self.rounds = 0
         self.is_done = False
         self.error: Exception | None = None
@@ -39,8 +38,7 @@ class Client(threading.Thread):
         self.couch.write_round(self.rounds)
         for writer in self.redis:
             writer.write_round(self.rounds)
-        if self.has_space:
-            self.space.write_round(self.rounds)
+        self.space.write_round(self.rounds)
         self.rounds += 1
 
     def writes(self) -> int:
@@ -81,5 +79,4 @@ def check(region: Region, clients: list[Client]) -> None:
     rest_load.check(region, [client.rest for client in clients])
     couch_load.check(region, [client.couch for client in clients])
     redis_load.check(region, [writer for client in clients for writer in client.redis])
-    if clients[0].has_space:
-        space.check(region, [client.space for client in clients])
+    space.check(region, [client.space for client in clients])

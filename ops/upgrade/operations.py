@@ -52,10 +52,14 @@ def check_doctor(release: Release, region: Region, is_mixed: bool) -> None:
     until("the doctor tells whether the releases differ", wrong)
 
 
-def declare_homes(regions: list[Region], tables: list[str], home: str) -> None:
-    """Moves during the upgrade may have changed the declared homes, so the manual declares them again."""
+def declare_homes(region: Region, tables: list[str], home: str) -> None:
+    """Moves during an upgrade from 0.4.0 change the declared homes, so the manual declares them again."""
     for table in tables:
-        regions[0].call("PATCH", table, {"strategy": {"mode": "leader_follower", "home": home}})
+        region.call("PATCH", table, {"strategy": {"mode": "leader_follower", "home": home}})
+
+
+def check_declared_homes(regions: list[Region], tables: list[str], home: str) -> None:
+    for table in tables:
         for region in regions:
             report = region.admin("GET", f"{table}/home")
             expect(f"the declared home of {table} at {region.name}", report["declared_home"], home)

@@ -5,8 +5,6 @@ from .assertions import Failure, expect, until
 from .region import Region
 from .releases import Release
 
-PROTOCOL_OF_0_3 = 4
-
 
 def recorded(region: Region, prefix: str) -> int | None:
     protocol: int | None = region.admin("GET", f"{prefix}/v1/members")["protocol"]
@@ -30,15 +28,12 @@ def wait_for_handshakes(region: Region, outdated: list[str]) -> None:
 
 
 class Protocols:
-    def __init__(self, regions: list[Region], old_release: Release) -> None:
+    def __init__(self, regions: list[Region]) -> None:
         self.regions = regions
         # Each region, with the prefix of each space that it holds.
         self.copies = [(region, "") for region in regions]
-        if old_release.is_0_3():
-            self.old = PROTOCOL_OF_0_3
-        else:
-            self.copies += [(region, space.PREFIX) for region in space.members(regions)]
-            self.old = self.wait_for_record(at_least=1)
+        self.copies += [(region, space.PREFIX) for region in space.members(regions)]
+        self.old = self.wait_for_record(at_least=1)
 
     def wait_for_record(self, at_least: int) -> int:
         """Waits until all copies have recorded the same protocol, and returns it."""
@@ -71,9 +66,7 @@ def check_data_is_refused(region: Region, old_release: Release) -> None:
     region.start(old_release)
     if region.has_started():
         raise Failure(f"{old_release} started on the upgraded data of {region.name}")
-    causes = ["unsupported version"]
-    if not old_release.is_0_3():
-        # It can still decode the catalog until that has its first start record.
-        causes.append("the catalog records protocol")
+    # A release names the protocol only if it knows the catalog's version.
+    causes = ["the catalog records protocol", "unsupported version"]
     if not any(cause in region.log.read_text() for cause in causes):
         raise Failure(f"{old_release} did not refuse the data of {region.name}, but ended with {region.last_log_lines()}")

@@ -7,7 +7,7 @@ import subprocess
 
 from .assertions import TIMEOUT_S, Failure
 
-LAST_RELEASE = "6865c3d6"
+LAST_RELEASE = "3e4103df"
 # Whether this tree speaks a newer protocol than that release.
 HAS_NEW_PROTOCOL = True
 
@@ -22,9 +22,9 @@ class Release:
     def __str__(self) -> str:
         return f"{self.version} ({self.commit})"
 
-    def is_0_3(self) -> bool:
-        """0.3.0 has no spaces and no pages, and does not show its protocol."""
-        return self.version == "0.3.0"
+    def remembers_declared_homes(self) -> bool:
+        """In 0.4.0, every move of a table declares its new home."""
+        return self.version != "0.4.0"
 
 
 def identify(binary: str | pathlib.Path) -> Release:

@@ -20,7 +20,6 @@ class Scenario:
         self.regions = regions
         self.old = old
         self.new = new
-        self.has_space = not old.is_0_3()
         for region in regions:
             region.start(self.old)
         for region in regions:
@@ -30,23 +29,21 @@ class Scenario:
         # This cuts a region off, so it comes before any table has a home.
         self.conflicts = Conflicts(regions)
         self.large_items = LargeItems(regions)
-        if self.has_space:
-            space.create(regions)
-        self.protocols = protocols.Protocols(regions, self.old)
+        space.create(regions)
+        self.protocols = protocols.Protocols(regions)
         # This replaces the operator's token. It comes before the load, because an idempotency key belongs to its token.
-        self.tokens = Tokens(regions, self.has_space)
+        self.tokens = Tokens(regions)
         self.tokens.check()
         tables.define(first)
         # Only the old release writes this client's own items.
-        self.retired = load.Client("retired", first, self.has_space)
+        self.retired = load.Client("retired", first)
         for _ in range(load.ROUNDS):
             self.retired.write_round()
-        self.clients = [load.Client(region.name, region, self.has_space) for region in regions]
+        self.clients = [load.Client(region.name, region) for region in regions]
         for client in self.clients:
             client.start()
         load.wait_for_rounds(self.clients)
-        if not self.old.is_0_3():
-            self.large_items.write_until_paged(regions)
+        self.large_items.write_until_paged(regions)
         self.cursors = Cursors(first)
         self.deadlines = Deadlines(first)
 
@@ -55,8 +52,10 @@ class Scenario:
         self.upgrade_and_go_back()
         for nth in range(len(self.regions)):
             self.upgrade(nth)
-        operations.declare_homes(self.regions, tables.HOME_TABLES, tables.HOME)
-        print("writing the large items, until every region stores pages", flush=True)
+        if not self.old.remembers_declared_homes():
+            operations.declare_homes(self.regions[0], tables.HOME_TABLES, tables.HOME)
+        operations.check_declared_homes(self.regions, tables.HOME_TABLES, tables.HOME)
+        print("writing the large items, until every region has written pages", flush=True)
         self.large_items.write_until_paged(self.regions)
         self.lose_home()
         operations.move_back(self.new, self.regions[0], tables.HOME_TABLES, tables.HOME)
@@ -69,8 +68,7 @@ class Scenario:
     def start(self, region: Region, release: Release) -> None:
         region.start(release)
         region.wait_ready()
-        if self.has_space:
-            region.call("GET", f"{space.PREFIX}/readyz")
+        region.call("GET", f"{space.PREFIX}/readyz")
 
     def restart_under_load(self, region: Region, release: Release) -> None:
         region.stop()
@@ -114,7 +112,7 @@ class Scenario:
     def lose_home(self) -> None:
         home, *others = self.regions
         print(f"moving the homes to {home.name}, and killing it", flush=True)
-        home_tables = tables.HOME_TABLES + (space.HOME_TABLES if self.has_space else [])
+        home_tables = tables.HOME_TABLES + space.HOME_TABLES
         operations.move_homes(self.regions, home_tables, home)
         load.wait_for_rounds(self.clients)
         home.stop(signal.SIGKILL)
@@ -127,8 +125,7 @@ class Scenario:
         print("repeating every increment, and comparing", flush=True)
         in_each(self.regions, lambda region: load.repeat_increments(region, writers))
         wait_for_equal_digests(self.regions)
-        if self.has_space:
-            wait_for_equal_digests(space.members(self.regions), space.PREFIX)
+        wait_for_equal_digests(space.members(self.regions), space.PREFIX)
         self.protocols.check(upgraded=self.regions)
         for region in self.regions:
             load.check(region, writers)
@@ -147,8 +144,7 @@ class Scenario:
                 protocols.check_data_is_refused(region, self.old)
             self.start(region, self.new)
             self.large_items.check(region)
-            if self.has_space:
-                space.check(region, [client.space for client in writers])
+            space.check(region, [client.space for client in writers])
         self.tokens.check()
 
         for region in self.regions:

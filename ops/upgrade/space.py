@@ -46,7 +46,7 @@ def create(regions: list[Region]) -> None:
 class SpaceWriter:
     """Writes through one region, and keeps its part of what each table must hold.
 
-    An outsider of the old release may relay a repetition to the other member, which would apply it again.
+    An outsider of 0.4.0 may relay a repetition to the other member, which would apply it again.
     So each register is written once, and the outsider's writer increments only at a home.
     """
 

@@ -40,9 +40,9 @@ def wait_for_status(regions: list[Region], token: str, prefix: str, status: int)
 
 
 class Tokens:
-    def __init__(self, regions: list[Region], has_space: bool) -> None:
+    def __init__(self, regions: list[Region]) -> None:
         self.regions = regions
-        self.prefixes = ["", space.PREFIX] if has_space else [""]
+        self.prefixes = ["", space.PREFIX]
         self.restricted: list[RestrictedToken] = []
         first = regions[0]
         self.revoked = first.site.token
