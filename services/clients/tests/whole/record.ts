@@ -1,7 +1,7 @@
 // Records a backup that whole.test.ts restores. Run it after a release. After a change of the tables' data, run it
 // with each release in `releases`:
 //
-//     TOMBOLO_BIN=BINARY node build/tests/whole/record.js "$TOMBOLO_ROOT/services/clients/tests/whole/releases/0.4.0.tar.gz"
+//     TOMBOLO_BIN=BINARY node build/tests/whole/record.js "$TOMBOLO_ROOT/services/clients/tests/whole/releases/0.5.0.tar.gz"
 
 import { execFileSync } from "node:child_process";
 import { after, test } from "node:test";
