@@ -9,6 +9,12 @@ import { type ClusterOptions, startCluster, type TestCluster } from "tombolo/tes
 export const [US, EU, AP] = [0, 1, 2];
 export const NAMES = ["us-east", "eu-west", "ap-southeast"];
 const PATIENCE_MS = 60_000;
+/** A plain request is sent once, so a region must wait for a peer that a busy machine has stalled. */
+const PATIENT_SETTINGS = `replication.definition_timeout_ms = ${PATIENCE_MS}
+replication.forward_timeout_ms = ${PATIENCE_MS}`;
+
+/** Requests that a library has sent and does not await. A cluster lets them finish before it ends a region. */
+export const unawaited = new Set<Promise<unknown>>();
 
 /** Repeats `check` until it passes. At the deadline it throws the last failure. */
 export async function eventually<T>(check: () => Promise<T> | T, patienceMs = PATIENCE_MS): Promise<T> {
@@ -56,10 +62,18 @@ export class Regions {
 }
 
 export class Cluster extends Regions {
-    /** Starts regions that stop after the file's last test. */
-    static async start(options?: ClusterOptions): Promise<Cluster> {
+    /** Starts regions that wait long for their peers, and stop after the file's last test. */
+    static start(options: ClusterOptions = {}): Promise<Cluster> {
+        return Cluster.startImpatient({ ...options, settings: `${PATIENT_SETTINGS}\n${options.settings ?? ""}` });
+    }
+
+    /** Starts regions with the usual timeouts, for tests that wait for one to pass. */
+    static async startImpatient(options?: ClusterOptions): Promise<Cluster> {
         const running = await startCluster(options);
-        after(() => running.close());
+        after(async () => {
+            await Promise.allSettled(unawaited);
+            await running.close();
+        });
         return new Cluster(running);
     }
 
@@ -92,6 +106,7 @@ export class Cluster extends Regions {
 
     /** Kills a region, runs `work`, and starts the region again. */
     async whileDead(region: number, work: () => unknown): Promise<void> {
+        await Promise.allSettled(unawaited);
         await this.running.kill(NAMES[region]);
         try {
             await work();

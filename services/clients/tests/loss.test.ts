@@ -16,7 +16,7 @@ const KEPT = { ...LOST, session_lost: false };
 
 // A definition waits this long for the region that is away.
 const settings = "replication.definition_timeout_ms = 1500";
-const cluster = await Cluster.start({ settings });
+const cluster = await Cluster.startImpatient({ settings });
 const away = new Client(cluster.urls[US]);
 const near = new Client(cluster.urls[EU]);
 await near.defineTable("hits", { type: "counter" });

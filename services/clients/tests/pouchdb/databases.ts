@@ -6,7 +6,7 @@ import http from "pouchdb-adapter-http";
 import memory from "pouchdb-adapter-memory";
 import PouchDB from "pouchdb-core";
 import replication from "pouchdb-replication";
-import { type Cluster, US } from "../cluster.js";
+import { type Cluster, unawaited, US } from "../cluster.js";
 
 PouchDB.plugin(http).plugin(memory).plugin(replication);
 
@@ -20,7 +20,15 @@ export function device(): Database {
 }
 
 export function remote(url: string, options?: PouchDB.Configuration.RemoteDatabaseConfiguration): Database {
-    return new PouchDB(url, options);
+    const db = new PouchDB<Fields>(url, options);
+    // A replication calls `info` after each batch, to show its progress, and leaves a failure of that call unhandled.
+    const info = db.info.bind(db);
+    db.info = () => {
+        const answer = info();
+        unawaited.add(answer);
+        return answer.finally(() => unawaited.delete(answer));
+    };
+    return db;
 }
 
 /** Creates a database, and opens it in each region. The `name` of each is its URL. */

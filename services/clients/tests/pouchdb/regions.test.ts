@@ -155,7 +155,7 @@ void test("live sync survives a killed region, whether the device moves or waits
     const [mover, waiter] = [device(), device()];
     const nearest = roaming("killed", () => region);
     const fixed = remote(ap.name);
-    // PouchDB calls `info` after each batch, to show its progress, and leaves a failure of that call unhandled.
+    // These syncs go on through the kill, and PouchDB would leave a failure of `info` unhandled.
     const info = await ap.info();
     for (const db of [nearest, fixed]) db.info = () => Promise.resolve(info);
     for (const sync of [mover.sync(nearest, LIVE), waiter.sync(fixed, LIVE)]) context.after(() => sync.cancel());

@@ -5,9 +5,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { AP, EU, eventually, NAMES, US } from "../../cluster.js";
+import { AP, Cluster, EU, eventually, NAMES, US } from "../../cluster.js";
 import { HOMED_TABLE, LOCAL_TABLE, ownClients } from "./own-clients.js";
-import { database, HOMED, startWithHome, STRATEGY } from "./setups.js";
+import { database, HOMED, STRATEGY, withHome } from "./setups.js";
 import { Supervisor } from "./supervisor.js";
 import { bullmq, celery, JobQueue, rq, sidekiq } from "./workers.js";
 
@@ -17,7 +17,7 @@ const VICTIMS = [AP, US, US, AP];
 const HOME_PATHS = [`redis-${HOMED}`, HOMED_TABLE].map((table) => `/v1/tables/${table}/home`);
 const PAUSE_MS = 10;
 
-const cluster = await startWithHome();
+const cluster = await withHome(await Cluster.startImpatient());
 await cluster.api(EU, "PUT", `/v1/tables/${HOMED_TABLE}`, { type: "counter", strategy: STRATEGY });
 await cluster.api(EU, "PUT", `/v1/tables/${LOCAL_TABLE}`, { type: "counter" });
 

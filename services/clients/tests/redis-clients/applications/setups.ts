@@ -27,8 +27,7 @@ export function url({ host, port, db }: Database): string {
     return `redis://${host}:${port}/${db}`;
 }
 
-export async function startWithHome(regions?: string[]): Promise<Cluster> {
-    const cluster = await Cluster.start({ regions });
+export async function withHome(cluster: Cluster): Promise<Cluster> {
     const table = `/v1/tables/redis-${HOMED}`;
     await cluster.api(US, "PUT", table, { type: "redis", consistency: "strong", strategy: STRATEGY });
     for (const region of cluster.urls.keys()) await eventually(() => cluster.api(region, "GET", table));
@@ -38,7 +37,7 @@ export async function startWithHome(regions?: string[]): Promise<Cluster> {
 /** Starts both clusters. Returns a function that declares a test for each. `there` is never the home. */
 export async function startSetups(): Promise<(name: string, db: number, scenario: Scenario) => void> {
     const one = await Cluster.start({ regions: ["us-east"] });
-    const two = await startWithHome(["us-east", "eu-west"]);
+    const two = await withHome(await Cluster.start({ regions: ["us-east", "eu-west"] }));
     const limit = { timeout: 90_000 };
     return (name, db, scenario) => {
         void test(`${name}, in one region`, limit, (t) => scenario(t, database(one, US, db), database(one, US, db)));
