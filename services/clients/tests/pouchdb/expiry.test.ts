@@ -1,13 +1,13 @@
 // These tests let checkpoints expire.
 //
-// A machine that stalls for the retention lets a checkpoint in use expire, or delays a sweep. So each test waits for
-// one whole period in which its checkpoints behave. A region that breaks the rule breaks it in every period.
+// A machine that stalls for the retention lets a checkpoint in use expire. So a test of checkpoints that stay waits for
+// one whole period in which they behave. A region that breaks the rule breaks it in every period.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import PouchDB from "pouchdb-core";
-import { AP, Cluster, eventually, send } from "../cluster.js";
+import { AP, call, Cluster, eventually, send } from "../cluster.js";
 import { assertSame, create, type Database, device, documents, edit, LIVE, remote } from "./databases.js";
 
 const RETENTION_MS = 4_000;
@@ -55,6 +55,12 @@ async function offered(phone: Database, db: Database): Promise<number> {
     return count;
 }
 
+/** Waits until a region has deleted a local document. Unlike a read, a refused creation does not renew it. */
+async function awaitDeletion(url: string): Promise<void> {
+    const { rev } = await eventually(() => call<{ rev: string }>("PUT", url, {}));
+    await call("DELETE", `${url}?rev=${rev}`);
+}
+
 /** Repeats `use` for one period. */
 async function keepUsing(use: () => Promise<unknown>): Promise<void> {
     const until = performance.now() + PERIOD_MS;
@@ -70,18 +76,24 @@ void test("idle checkpoints expire, and a device that returns misses nothing", a
     await us.put({ _id: "_local/own", theme: "dark" });
     await us.bulkDocs(documents("server", 3));
     await away.bulkDocs(documents("away", 3));
-    await away.sync(us);
+    const checkpoints = new Set<string>();
+    const recording = remote(us.name, {
+        fetch: (target, init) => {
+            if (init?.method === "PUT" && (target as string).includes("/_local/")) checkpoints.add(target as string);
+            return PouchDB.fetch(target, init);
+        },
+    });
+    await away.sync(recording);
     await edit(away, "away0000", { n: 7 });
     await edit(us, "server0000", { _deleted: true });
 
-    await eventually(async () => {
-        await sleep(PERIOD_MS);
-        assert.ok((await expired()) >= 2);
-        const returned = observed(us.name);
-        await away.replicate.from(returned.db);
-        assert.equal(returned.since[0], "0");
-        assert.equal(await offered(away, us), 6);
-    });
+    assert.equal(checkpoints.size, 2);
+    for (const url of checkpoints) await awaitDeletion(url);
+    await eventually(async () => assert.ok((await expired()) >= 2));
+    const returned = observed(us.name);
+    await away.replicate.from(returned.db);
+    assert.equal(returned.since[0], "0");
+    assert.equal(await offered(away, us), 6);
     await eventually(() => assertSame(away, us, eu, ap));
     assert.equal((await eu.get("_local/own")).theme, "dark");
 });
