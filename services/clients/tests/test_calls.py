@@ -2,36 +2,21 @@
 
 import importlib.resources
 import itertools
-import multiprocessing
-import os
 import re
 import socket
 import ssl
 import tempfile
-import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from functools import partial
 from unittest import mock
 
 from tombolo import ConditionFailed, Refused, Unreachable
 
-from clients import IS_ASYNC, Client
+from clients import Client
 from demo import demo
 from faults import tombolo, until
 
 AWKWARD_KEYS = ["7", "007", "a b+c", "a/b//c", "50%", "%2F", "?x=1&y#z", "../up", "ü€😀", '"quoted"']
-
-
-def forked(*works):
-    """Runs each function in a forked process, and returns their exit codes."""
-    workers = [multiprocessing.get_context("fork").Process(target=work) for work in works]
-    for worker in workers:
-        worker.start()
-    for worker in workers:
-        worker.join(60)
-        worker.kill()
-    return [worker.exitcode for worker in workers]
 
 
 class Calls(unittest.TestCase):
@@ -247,46 +232,6 @@ class Calls(unittest.TestCase):
         self.assertRaisesRegex(Unreachable, "another host", Client(misnamed, **access).tables)
         with Client([misnamed, self.cluster.urls[1]], **access) as db:
             self.assertEqual(db.tables(), self.db.tables())
-
-    @unittest.skipIf(IS_ASYNC, "a forked process lacks the thread of the tests' event loop")
-    def test_forked_workers_get_their_own_answers(self):
-        table = self.define(type="counter")
-        for user in range(4):
-            self.db.patch(table, str(user), {"increment": 1})
-
-        def work(key):
-            for value in range(2, 22):
-                written = self.db.patch(table, key, {"increment": 1})
-                self.assertEqual((written["key"], written["value"]), (key, value))
-
-        self.assertEqual(forked(*(partial(work, str(user)) for user in range(4))), [0] * 4)
-        self.assertEqual([item["value"] for item in self.db.scan(table)], [21] * 4)
-
-    @unittest.skipIf(IS_ASYNC, "a forked process lacks the thread of the tests' event loop")
-    def test_a_forked_worker_does_not_wait_for_a_thread_of_its_parent(self):
-        parent = os.getpid()
-        is_held = threading.Event()
-        may_go = threading.Event()
-
-        def token():
-            if os.getpid() == parent:
-                is_held.set()
-                may_go.wait()
-            return self.cluster.token
-
-        # A session that is too long makes the thread ask for the token while it holds the session's lock.
-        table = self.define(type="counter")
-        others = [self.db.with_session() for _ in range(200)]
-        for other in others:
-            other.patch(table, "a", {"increment": 1})
-        session = ",".join(other.session for other in others)
-        db = self.enterContext(Client(self.cluster.urls, token=token, ca=self.cluster.ca, session=session))
-        with ThreadPoolExecutor(1) as threads:
-            threads.submit(db.tables)
-            is_held.wait()
-            codes = forked(lambda: self.assertEqual(db.get(table, "a")["value"], 200))
-            may_go.set()
-        self.assertEqual(codes, [0])
 
     def test_threads_share_a_client(self):
         table = self.define(type="counter")

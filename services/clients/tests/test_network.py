@@ -85,7 +85,6 @@ class Network(unittest.TestCase):
         self.assertEqual(keys(next(results)), ["t/a"])
         self.assertRaises(ConnectionError, phone.tables)
 
-    @unittest.skipUnless(IS_ASYNC, "only AsyncClient takes such a function")
     def test_a_token_function_that_rejects_hangs_or_is_slow_ends_no_watch(self):
         async def reject():
             raise ConnectionError("offline")
