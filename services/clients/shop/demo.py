@@ -30,8 +30,8 @@ class Demo:
 def demo(*arguments: str, origins: Sequence[str] = ()) -> Iterator[Demo]:
     """Runs a demo of up to three regions, which pages of `origins` may call. Prints its errors at the end."""
     environment = os.environ | {"TOMBOLO__HTTP__CORS_ALLOW_ORIGINS": ",".join(origins)}
-    with tempfile.TemporaryDirectory() as data, tempfile.TemporaryFile("a+") as log:
-        command = [BINARY, "demo", "--base-port", str(free_base_port()), "--data-dir", data, *arguments]
+    with reserved_ports() as base_port, tempfile.TemporaryDirectory() as data, tempfile.TemporaryFile("a+") as log:
+        command = [BINARY, "demo", "--base-port", str(base_port), "--data-dir", data, *arguments]
         with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=log, text=True) as process:
             try:
                 said = ""
@@ -51,13 +51,17 @@ def demo(*arguments: str, origins: Sequence[str] = ()) -> Iterator[Demo]:
                 sys.stderr.writelines(line for line in log if re.search("^tombolo:|ERROR|panicked", line))
 
 
-def free_base_port() -> int:
+@contextmanager
+def reserved_ports() -> Iterator[int]:
+    """Yields a base port, and holds it so that other demos skip the ports after it. No region listens on it."""
     for base in BASE_PORTS:
-        with ExitStack() as listeners:
+        with ExitStack() as reservation:
             try:
+                reservation.enter_context(socket.create_server(("127.0.0.1", base)))
                 for offset in (1, 2, 3, 4, 11, 12, 13, 14, 21, 22, 23, 24):
-                    listeners.enter_context(socket.create_server(("127.0.0.1", base + offset)))
+                    socket.create_server(("127.0.0.1", base + offset)).close()
             except OSError:
                 continue
-        return base
+            yield base
+            return
     raise RuntimeError(f"No ports are free between {BASE_PORTS.start} and {BASE_PORTS.stop}")

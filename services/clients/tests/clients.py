@@ -7,8 +7,6 @@ import threading
 
 import tombolo
 
-import demo
-
 IS_ASYNC = os.environ.get("TOMBOLO_TEST_CLIENT") == "async"
 
 
@@ -52,7 +50,5 @@ def wait(awaitable):
 if IS_ASYNC:
     LOOP = asyncio.new_event_loop()
     threading.Thread(target=LOOP.run_forever, daemon=True).start()
-    # The tests of the blocking client run at the same time, from the first ports on.
-    demo.BASE_PORTS = demo.BASE_PORTS[::-1]
 
 Client = awaiting(tombolo.AsyncClient) if IS_ASYNC else tombolo.Client
