@@ -23,7 +23,7 @@ pub struct ConsoleCluster {
 }
 
 /// Timeouts that outlast a stalled machine.
-const TIMEOUTS: [(&str, &str); 3] = [
+pub const TIMEOUTS: [(&str, &str); 3] = [
     ("TOMBOLO__REPLICATION__SILENCE_MS_MAX", "60000"),
     ("TOMBOLO__REPLICATION__DEFINITION_TIMEOUT_MS", "60000"),
     ("TOMBOLO__REPLICATION__FORWARD_TIMEOUT_MS", "60000"),

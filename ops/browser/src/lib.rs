@@ -10,7 +10,7 @@ mod tab;
 
 use std::time::Duration;
 
-pub use cluster::ConsoleCluster;
+pub use cluster::{ConsoleCluster, TIMEOUTS};
 pub use region::ConsoleRegion;
 pub use tab::{ENTER, TAB, Tab};
 

@@ -44,7 +44,9 @@ fn a_link_is_cut_on_its_page_and_healed_from_its_alarm() {
 
 #[test]
 fn an_open_page_shows_a_silent_region_its_return_and_its_death_with_since_when() {
-    let cluster = ConsoleCluster::start_with("none", None, &[]);
+    // The test waits for a silence, so that keeps its usual limit.
+    let settings = [("TOMBOLO__REPLICATION__DEFINITION_TIMEOUT_MS", "60000")];
+    let cluster = ConsoleCluster::start_with("none", None, &settings);
     let [us, _, ap] = &cluster.regions;
     us.define_registers("notes");
     let tab = Tab::new(us);

@@ -1,7 +1,7 @@
 //! Properties of all pages: layout, labels, keyboard, themes and the read-only setting.
 
 use serde_json::json;
-use tombolo_browser::{ConsoleCluster, ENTER, PAGES, TAB, Tab, sample};
+use tombolo_browser::{ConsoleCluster, ENTER, PAGES, TAB, TIMEOUTS, Tab, sample};
 use tombolo_harness::eventually;
 
 const UNLABELLED: &str = "
@@ -124,8 +124,8 @@ fn theme_and_time_zone_can_be_chosen_and_are_remembered() {
 
 #[test]
 fn a_read_only_console_offers_no_action_and_refuses_forms() {
-    let cluster =
-        ConsoleCluster::start_with("none", None, &[("TOMBOLO__ADMIN__CONSOLE_READ_ONLY", "true")]);
+    let settings = [&TIMEOUTS[..], &[("TOMBOLO__ADMIN__CONSOLE_READ_ONLY", "true")]].concat();
+    let cluster = ConsoleCluster::start_with("none", None, &settings);
     let us = &cluster.regions[0];
     sample::fill(&cluster);
     let tab = Tab::new(us);

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use tombolo_browser::{ConsoleCluster, ConsoleRegion, PAGES};
+use tombolo_browser::{ConsoleCluster, ConsoleRegion, PAGES, TIMEOUTS};
 
 const ROWS_MAX: usize = 50;
 
@@ -78,7 +78,7 @@ fn every_page_answers_and_lists_are_paged_to_their_end() {
     let items = size("TOMBOLO_SCALE_ITEMS", 1_020);
     let conflicts = size("TOMBOLO_SCALE_CONFLICTS", 1_020);
     let kept = env::var_os("TOMBOLO_SCALE_DIR").map(PathBuf::from);
-    let cluster = ConsoleCluster::start_with("none", kept.as_deref(), &[]);
+    let cluster = ConsoleCluster::start_with("none", kept.as_deref(), &TIMEOUTS);
     let us = &cluster.regions[0];
     if us.client.call_admin("GET", "/v1/tables/many").status == 404 {
         fill(&cluster, items, conflicts);
