@@ -103,7 +103,7 @@ class Network(unittest.TestCase):
 
     def test_a_slow_answer_may_take_longer_than_the_timeout(self):
         page = json.dumps({"items": [{"key": "slow"}], "next": None, "position": "p"}).encode()
-        phone, _ = self.behind(*[Answer(200, page, byte_s=0.01)] * 10, timeout_s=0.3)
+        phone, _ = self.behind(Answer(200, page, byte_s=0.07), timeout_s=3)
         self.assertEqual(keys(next(phone.watch("boards"))), ["slow"])
 
     def test_an_outage_between_two_pages_costs_no_page(self):

@@ -1,7 +1,6 @@
 // These tests let checkpoints expire.
 //
-// A machine that stalls for the retention lets a checkpoint in use expire. So a test of checkpoints that stay waits for
-// one whole period in which they behave. A region that breaks the rule breaks it in every period.
+// A pause as long as the retention lets a checkpoint in use expire, so the retention is far longer than any request.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -10,7 +9,7 @@ import PouchDB from "pouchdb-core";
 import { AP, call, Cluster, eventually, send } from "../cluster.js";
 import { assertSame, create, type Database, device, documents, edit, LIVE, remote } from "./databases.js";
 
-const RETENTION_MS = 4_000;
+const RETENTION_MS = 12_000;
 /** An idle checkpoint expires within this time. */
 const PERIOD_MS = 2 * RETENTION_MS;
 const settings = `changes.checkpoint_retention_s = ${RETENTION_MS / 1_000}`;
@@ -103,50 +102,46 @@ void test("the checkpoints of a device that polls and of a live sync stay", asyn
     const [watched] = await create(cluster, "watched");
     for (const db of [us, watched]) await db.bulkDocs(documents("server", 3));
 
-    await eventually(async () => {
-        const polling = device();
-        const live = device();
-        await live.sync(watched);
-        await live.sync(watched);
-        const sync = live.sync(watched, LIVE);
-        try {
-            await polling.sync(us);
-            await polling.sync(us);
-            await cluster.converged();
-            // This device reads its checkpoints in another region than the one that has written them.
-            const poller = observed(eu.name);
-            await keepUsing(async () => {
-                await polling.replicate.from(poller.db);
-                assert.equal(await offered(polling, eu), 0);
-            });
-            assert.ok(!poller.since.includes("0"));
-        } finally {
-            sync.cancel();
-        }
-        const viewer = observed(watched.name);
-        await live.replicate.from(viewer.db);
-        assert.ok(!viewer.since.includes("0"));
-        assert.equal(await offered(live, watched), 0);
-    });
+    const polling = device();
+    const live = device();
+    await live.sync(watched);
+    await live.sync(watched);
+    const sync = live.sync(watched, LIVE);
+    try {
+        await polling.sync(us);
+        await polling.sync(us);
+        await cluster.converged();
+        // This device reads its checkpoints in another region than the one that has written them.
+        const poller = observed(eu.name);
+        await keepUsing(async () => {
+            await polling.replicate.from(poller.db);
+            assert.equal(await offered(polling, eu), 0);
+        });
+        assert.ok(!poller.since.includes("0"));
+    } finally {
+        sync.cancel();
+    }
+    const viewer = observed(watched.name);
+    await live.replicate.from(viewer.db);
+    assert.ok(!viewer.since.includes("0"));
+    assert.equal(await offered(live, watched), 0);
 });
 
 void test("no checkpoint expires while a member is away", async () => {
     const [us, , ap] = await create(cluster, "cut");
     await us.put({ _id: "note" });
 
-    await eventually(async () => {
-        const phone = device();
-        await phone.replicate.from(us);
-        await cluster.converged();
-        const poller = observed(ap.name);
-        const poll = async () => {
-            await phone.replicate.from(poller.db);
-        };
-        await cluster.whileCutOff(AP, () => keepUsing(poll));
-        const resumed = observed(us.name);
+    const phone = device();
+    await phone.replicate.from(us);
+    await cluster.converged();
+    const poller = observed(ap.name);
+    const poll = async () => {
         await phone.replicate.from(poller.db);
-        await cluster.converged();
-        await phone.replicate.from(resumed.db);
-        assert.ok(![...poller.since, ...resumed.since].includes("0"));
-    });
+    };
+    await cluster.whileCutOff(AP, () => keepUsing(poll));
+    const resumed = observed(us.name);
+    await phone.replicate.from(poller.db);
+    await cluster.converged();
+    await phone.replicate.from(resumed.db);
+    assert.ok(![...poller.since, ...resumed.since].includes("0"));
 });
