@@ -33,10 +33,12 @@ impl Binary {
     }
 }
 
-/// Returns the workspace folder as of compile time.
-pub(crate) fn workspace() -> &'static Path {
-    let own = Path::new(env!("CARGO_MANIFEST_DIR"));
-    own.parent().unwrap_or(own)
+/// Returns the workspace in which cargo runs this program, or else the one in which it was built.
+pub(crate) fn workspace() -> PathBuf {
+    let own =
+        env::var_os("CARGO_MANIFEST_DIR").unwrap_or_else(|| env!("CARGO_MANIFEST_DIR").into());
+    let own = Path::new(&own);
+    own.parent().unwrap_or(own).to_owned()
 }
 
 /// Returns the cargo target directory that holds this executable.

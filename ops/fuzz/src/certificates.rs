@@ -1,5 +1,6 @@
 //! Fuzzes the certificates that outside servers show. The trusted authority has signed one seed, and nothing else.
 
+use std::fs;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use tombolo_tls::{DatabaseTls, Verification, server_end_point};
 use crate::from_hex;
 use crate::property::check_error;
 
-const AUTHORITY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/corpus/certificates/authority.pem");
+const AUTHORITY: &str = include_str!("../corpus/certificates/authority.pem");
 
 /// A time at which the seeds are valid.
 const NOW: UnixTime = UnixTime::since_unix_epoch(Duration::from_secs(2_000_000_000));
@@ -25,7 +26,9 @@ pub fn certificates(bytes: &[u8]) {
     static SIGNED: LazyLock<Vec<u8>> =
         LazyLock::new(|| from_hex(include_str!("../corpus/certificates/signed.hex")).unwrap());
     static VERIFIER: LazyLock<Arc<dyn ServerCertVerifier>> = LazyLock::new(|| {
-        let ca_file = Some(AUTHORITY.into());
+        let authority = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&authority, AUTHORITY).unwrap();
+        let ca_file = Some(authority.path().into());
         DatabaseTls { verification: Verification::Full, ca_file, identity: None }
             .verifier()
             .unwrap()

@@ -57,7 +57,9 @@ fn write_seeds(target: &Target, folder: &str) -> Result<(), Failure> {
         |source| Failure::File { path, source }
     };
     fs::create_dir_all(folder).map_err(on(folder))?;
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let own =
+        env::var_os("CARGO_MANIFEST_DIR").unwrap_or_else(|| env!("CARGO_MANIFEST_DIR").into());
+    let root = Path::new(&own).join("../..");
     for Seed { name, bytes } in seeds(target, &root)? {
         let path = format!("{folder}/{}", name.replace('/', "-"));
         fs::write(&path, bytes).map_err(on(&path))?;

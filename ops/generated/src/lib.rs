@@ -43,7 +43,8 @@ pub fn assert_file_current(file: &str, wanted: &str) {
 }
 
 fn path(file: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(file)
+    // Cargo runs a test in the folder of its crate, which lies two below the root.
+    Path::new("../..").join(file)
 }
 
 #[expect(clippy::panic, reason = "it is part of an assertion for tests")]

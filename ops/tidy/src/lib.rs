@@ -4,6 +4,7 @@
 //! tests run each on a bad sample, to prove that it can fail. The checks read plain text, so they catch
 //! mistakes but not deliberate evasion.
 
+mod build_paths;
 mod code;
 mod confinement;
 mod crates;
@@ -24,6 +25,7 @@ mod shape;
 mod tree;
 mod unfinished;
 
+pub use build_paths::no_path_is_compiled_in;
 pub use confinement::external_crates_are_confined;
 pub use crates::{crates_are_members, crates_obey_the_workspace};
 pub use data_types::data_types_stay_in_their_files;

@@ -11,7 +11,7 @@ use std::{env, fs};
 use crate::disk::SimulatedDisk;
 use crate::test_cluster::Cluster;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/design/scale.md");
+const PAGE: &str = "../../docs/design/scale.md";
 
 /// One interval of idle heartbeats and of the agreement's reports.
 const WINDOW_MS: u64 = 300;

@@ -14,7 +14,7 @@ use tombolo_bodies::{
     problem, region, resolvers, series, settings, tables, tokens,
 };
 
-const RECORDS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tombolo/tests/releases");
+const RECORDS: &str = "../tombolo/tests/releases";
 
 #[derive(Clone, Copy, PartialEq)]
 enum Extent {

@@ -92,16 +92,16 @@ mod tests {
 
     #[test]
     fn every_vendored_file_has_its_checksum_and_a_licence() {
-        let vendor = Path::new(env!("CARGO_MANIFEST_DIR")).join("vendor");
+        let vendor = Path::new("vendor");
         let entries = |path: &Path| fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path());
         let mut files = Vec::new();
-        for package in entries(&vendor).filter(|path| path.is_dir()) {
+        for package in entries(vendor).filter(|path| path.is_dir()) {
             assert!(package.join("LICENSE").is_file(), "{}", package.display());
             files.extend(entries(&package));
         }
 
         let sums = files.iter().map(|file| {
-            let name = file.strip_prefix(&vendor).unwrap().display();
+            let name = file.strip_prefix(vendor).unwrap().display();
             format!("{}  {name}", blake3::hash(&fs::read(file).unwrap()))
         });
         let recorded: BTreeSet<_> =

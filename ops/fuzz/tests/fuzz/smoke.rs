@@ -18,8 +18,8 @@ fn chosen(variable: &str) -> Option<u64> {
 #[track_caller]
 fn holds(name: &str) {
     let target = target(name).unwrap();
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let seeds = seeds(&target, &root).unwrap();
+    let root = Path::new("../..");
+    let seeds = seeds(&target, root).unwrap();
     let smoke = Smoke {
         seed: chosen("TOMBOLO_SEED").unwrap_or(SEED),
         mutations: chosen("TOMBOLO_FUZZ_MUTATIONS").unwrap_or(MUTATIONS),
@@ -109,9 +109,9 @@ fn request_bodies_are_valid_or_refused() {
 
 #[test]
 fn every_target_has_a_corpus_and_a_wrapper() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let root = Path::new("../..");
     for target in Target::ALL {
-        assert!(seeds(&target, &root).unwrap().len() >= 5, "{}", target.name);
+        assert!(seeds(&target, root).unwrap().len() >= 5, "{}", target.name);
         let wrapper = format!("ops/fuzz/fuzz/targets/{}.rs", target.name);
         assert!(root.join(&wrapper).exists(), "{wrapper}");
     }

@@ -2,7 +2,7 @@
 
 use tombolo_tidy::{
     Tree, data_types_stay_in_their_files, files_open_with_a_summary, files_stay_short,
-    names_are_specific, nothing_is_unfinished, report, shared_is_pure,
+    names_are_specific, no_path_is_compiled_in, nothing_is_unfinished, report, shared_is_pure,
 };
 
 #[test]
@@ -38,5 +38,11 @@ fn nothing_is_left_for_later() {
 #[test]
 fn only_its_own_files_name_a_data_type() {
     let found = data_types_stay_in_their_files(&Tree::of_this_repository().unwrap());
+    assert!(found.is_empty(), "{}", report(&found));
+}
+
+#[test]
+fn no_test_reads_the_checkout_that_built_it() {
+    let found = no_path_is_compiled_in(&Tree::of_this_repository().unwrap());
     assert!(found.is_empty(), "{}", report(&found));
 }

@@ -8,7 +8,7 @@ use tombolo_region::planted::Bug;
 use tombolo_simulation::{FaultKind, Mutant};
 
 fn page(name: &str) -> String {
-    fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(name)).unwrap()
+    fs::read_to_string(name).unwrap()
 }
 
 /// Returns the texts between pairs of `mark`.
@@ -24,7 +24,7 @@ fn planted() -> BTreeSet<&'static str> {
 
 /// Returns the names of the workspace's private functions.
 fn functions() -> BTreeSet<String> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let root = Path::new("../..");
     let mut folders: Vec<PathBuf> =
         ["shared", "regions", "services", "ops"].map(|folder| root.join(folder)).into();
     let mut names = BTreeSet::new();

@@ -15,7 +15,7 @@ const RULES: &str = "ops/monitoring/alerts.yml";
 const SPACE_SUFFIX: &str = "{{ with $labels.space }} (space {{ . }}){{ end }}";
 
 fn path(relative: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(relative)
+    Path::new("../..").join(relative)
 }
 
 fn read(file: &str) -> String {

@@ -50,7 +50,7 @@ fn commands_and_flags_of_every_release_remain() {
 }
 
 fn releases() -> Vec<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases");
+    let folder = Path::new("tests/releases");
     if let Some(release) = env::var_os(RECORD) {
         return vec![folder.join(release)];
     }

@@ -30,8 +30,7 @@ const OPERATIONS: u64 = 40_000;
 const CLIENTS: usize = 4;
 
 /// The initial items: the measured round trips between the fifteen places.
-const ROUND_TRIPS: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../../regions/settings/data/round_trips.ndjson");
+const ROUND_TRIPS: &str = "../../regions/settings/data/round_trips.ndjson";
 
 /// The name, type and resolver of each table.
 const TABLES: [(&str, &str, &str); 6] = [

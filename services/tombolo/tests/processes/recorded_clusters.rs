@@ -97,7 +97,7 @@ fn a_cluster_of_0_1_0_removes_a_member_that_never_returns() {
 /// Returns a stopped cluster, with the release's archive unpacked in its folder.
 fn unpack(release: &str) -> LocalCluster {
     let cluster = LocalCluster::unstarted(Distance::None, &|_| {});
-    let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases");
+    let releases = Path::new("tests/releases");
     let archive = releases.join(format!("{release}.tar.gz"));
     let mut tar = Command::new("tar");
     tar.args(["--extract", "--no-same-owner", "--touch", "--file"]).arg(archive);

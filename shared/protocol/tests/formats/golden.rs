@@ -54,7 +54,7 @@ use tombolo_replication::index::{Direction, IndexId};
 use tombolo_replication::{Key, TableId};
 
 fn folder() -> PathBuf {
-    [env!("CARGO_MANIFEST_DIR"), "golden"].iter().collect()
+    PathBuf::from("golden")
 }
 
 /// Formats hex lines of at most 32 bytes.

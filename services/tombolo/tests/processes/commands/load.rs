@@ -10,8 +10,7 @@ use super::MOCK_TABLE;
 use crate::support::{CliRun, LocalCluster, eventually, mock_region, mock_response, tombolo};
 
 /// The measured round trips of the fifteen places.
-const ROUND_TRIPS: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../../regions/settings/data/round_trips.ndjson");
+const ROUND_TRIPS: &str = "../../regions/settings/data/round_trips.ndjson";
 
 /// Returns each line's key and value, sorted by key.
 fn items(lines: &str) -> Vec<(String, Value)> {

@@ -1,7 +1,7 @@
 //! This module finds the pages of the manual and the examples in them.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// A page is one Markdown file, with its continued shell lines joined.
 pub(super) struct ManualPage {
@@ -9,8 +9,8 @@ pub(super) struct ManualPage {
     text: String,
 }
 
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+fn root() -> &'static Path {
+    Path::new("../..")
 }
 
 impl ManualPage {

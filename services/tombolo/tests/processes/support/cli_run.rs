@@ -1,5 +1,6 @@
 //! Runs a client command to completion and captures its output.
 
+use std::env;
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
@@ -10,8 +11,8 @@ use super::RegionClient;
 
 /// Returns a command for this build's binary, or for `TOMBOLO_BIN`.
 pub(crate) fn tombolo() -> Command {
-    let binary = std::env::var_os("TOMBOLO_BIN");
-    without_settings(Command::new(binary.unwrap_or_else(|| env!("CARGO_BIN_EXE_tombolo").into())))
+    let binary = env::var_os("TOMBOLO_BIN").or_else(|| env::var_os("CARGO_BIN_EXE_tombolo"));
+    without_settings(Command::new(binary.unwrap()))
 }
 
 #[derive(Debug)]
