@@ -16,6 +16,8 @@ from .releases import identify
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TARGET = ROOT / os.getenv("CARGO_TARGET_DIR", "target")
+# All checkouts share the binaries of releases.
+RELEASES = pathlib.Path(os.getenv("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "tombolo" / "releases"
 
 
 def cargo(arguments: list[str], source: pathlib.Path, target: pathlib.Path) -> None:
@@ -43,9 +45,9 @@ def copy_third_party_crates(source: pathlib.Path, target: pathlib.Path) -> None:
 
 
 def build_release(commit: str) -> pathlib.Path:
-    """Builds a commit as target/upgrade-check/tombolo-COMMIT, unless an earlier run has built it."""
+    """Builds a commit into the user's cache, unless an earlier run has built it."""
     commit = git("rev-parse", "--verify", f"{commit}^{{commit}}").decode().strip()
-    binary = TARGET / "upgrade-check" / f"tombolo-{commit}"
+    binary = RELEASES / f"tombolo-{commit}"
     if binary.exists():
         return binary
     binary.parent.mkdir(parents=True, exist_ok=True)

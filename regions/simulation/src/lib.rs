@@ -66,7 +66,7 @@ mod snapshots;
 mod space_changes;
 #[cfg(test)]
 mod split_groups;
-#[cfg(test)]
+#[cfg(all(test, feature = "planted-bugs"))]
 mod stalls;
 #[cfg(test)]
 mod stranded_positions;

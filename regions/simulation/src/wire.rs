@@ -312,7 +312,7 @@ impl Wire {
     }
 
     /// Lets `to` read only so many more `bytes` from each of its connections with `from`, or any number.
-    #[cfg(test)]
+    #[cfg(all(test, feature = "planted-bugs"))]
     pub(crate) fn limit_reads(&self, from: RegionIndex, to: RegionIndex, bytes: Option<usize>) {
         self.with(|state| {
             for ((connection, of), end) in &state.endpoints {

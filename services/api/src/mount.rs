@@ -143,7 +143,7 @@ impl From<RequestError> for Refusal {
 
 /// One change of a Redis key. It keeps the other elements.
 #[derive(Debug, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[cfg_attr(all(test, feature = "openapi"), derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RedisEdit {
     /// `create` a key with its first element; `add`, `prepend`, `set` or `remove` an element; or `expire` the key.

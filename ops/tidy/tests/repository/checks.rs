@@ -1,4 +1,4 @@
-//! Checks that each step of `ops/check` belongs to one tier, and that the rotation reaches every share.
+//! Checks that each step of `ops/check` belongs to one tier, and that CI runs two of the three.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
@@ -40,10 +40,6 @@ fn tiers_of_the_help() -> Vec<Tier> {
         .collect()
 }
 
-fn share_count() -> usize {
-    tiers_of_the_help().iter().filter(|tier| tier.heading.contains("rotation")).count()
-}
-
 #[test]
 fn the_full_check_runs_each_step_once() {
     let tree = Tree::of_this_repository().unwrap();
@@ -70,27 +66,9 @@ fn each_step_belongs_to_the_tier_that_the_help_names() {
 }
 
 #[test]
-fn the_rotation_begins_again_after_its_last_share() {
-    let shares = share_count();
-    for number in 1..=shares {
-        let first_round = steps(&["rotation", &number.to_string()]);
-        assert_eq!(steps(&["rotation", &(number + shares).to_string()]), first_round);
-    }
-}
-
-#[test]
-fn the_committed_number_picks_the_share() {
+fn ci_runs_both_tiers_with_their_programs() {
     let tree = Tree::of_this_repository().unwrap();
-    let number = tree.text("ops/checks/rotation").unwrap().trim();
-    assert_eq!(steps(&["rotation"]), steps(&["rotation", number]));
-}
-
-#[test]
-fn a_rotation_without_a_valid_number_runs_nothing() {
-    for number in ["0", "-1", "01", "two", "", "1 2", "99999999999999999999"] {
-        let output = check(&["--list", "rotation", number]);
-        assert_eq!(output.status.code(), Some(2), "{number:?}");
-        let error = String::from_utf8(output.stderr).unwrap();
-        assert!(error.contains("the rotation needs one number from 1"), "{error}");
-    }
+    let lines = tree.text(".ci/run").unwrap().lines().map(str::trim);
+    let calls: Vec<_> = lines.filter(|line| line.starts_with("ops/check ")).collect();
+    assert_eq!(calls, ["ops/check --install", "ops/check --install extended"]);
 }

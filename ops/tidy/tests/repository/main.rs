@@ -3,4 +3,5 @@
 mod checks;
 mod dependencies;
 mod documents;
+mod restored_builds;
 mod sources;

@@ -52,7 +52,7 @@ impl ReceiveBuffer {
         wake(&self.reader);
     }
 
-    #[cfg(test)]
+    #[cfg(all(test, feature = "planted-bugs"))]
     pub(super) fn limit_reads(&self, bytes: Option<usize>) {
         self.readable.set(bytes);
         wake(&self.reader);

@@ -2,7 +2,7 @@
 
 use tombolo_simulation::{PathKind, WorldPlan, run};
 
-use crate::seeds::assert_worlds_hold;
+use crate::coverage::assert_worlds_hold;
 
 #[test]
 fn an_application_sees_whole_transactions_exact_indexes_and_every_change() {

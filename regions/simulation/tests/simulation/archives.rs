@@ -2,7 +2,7 @@
 
 use tombolo_simulation::{PathKind, WorldPlan};
 
-use crate::seeds::assert_worlds_hold;
+use crate::coverage::assert_worlds_hold;
 
 #[test]
 fn a_restore_to_a_time_has_the_changes_of_that_time_with_their_causes() {

@@ -2,7 +2,7 @@
 
 use tombolo_simulation::{PathKind, WorldPlan};
 
-use crate::seeds::assert_worlds_hold;
+use crate::coverage::assert_worlds_hold;
 
 #[test]
 fn a_failover_is_only_a_pause_and_a_cut_link_moves_no_home() {

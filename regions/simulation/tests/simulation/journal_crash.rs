@@ -15,8 +15,6 @@ use tombolo_storage::journal::{
     AppendError, Journal, JournalOptions, JournalPosition, JournalReader, ReadError,
 };
 
-use crate::seeds::seeds;
-
 const SEEDS: u64 = 2_000;
 const RUNS: usize = 4;
 const SEGMENT_BYTES: u64 = 4096;
@@ -266,7 +264,7 @@ fn assert_seed_holds(seed: u64) {
 
 #[test]
 fn synced_frames_survive_and_nothing_is_invented() {
-    for seed in seeds(0..SEEDS) {
+    for seed in 0..SEEDS {
         assert_seed_holds(seed);
     }
 }

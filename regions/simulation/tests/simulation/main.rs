@@ -4,16 +4,18 @@
 
 mod application;
 mod archives;
+mod coverage;
 mod devices;
+#[cfg(feature = "planted-bugs")]
 mod documents;
 mod failovers;
 mod journal_crash;
 mod journal_damage;
 mod journal_faults;
+#[cfg(feature = "planted-bugs")]
 mod planted_bugs;
 mod redb_crash;
 mod retries;
-mod seeds;
 mod snapshots;
 mod stock;
 mod store_crash;

@@ -2,7 +2,7 @@
 
 use tombolo_simulation::{PathKind, WorldPlan};
 
-use crate::seeds::assert_worlds_hold;
+use crate::coverage::assert_worlds_hold;
 
 #[test]
 fn each_total_less_its_reported_doubles_counts_every_key_once() {

@@ -2,7 +2,7 @@
 
 use tombolo_simulation::{PathKind, WorldPlan, run};
 
-use crate::seeds::assert_worlds_hold;
+use crate::coverage::assert_worlds_hold;
 
 #[test]
 fn only_tokens_that_saw_a_lost_write_are_refused() {

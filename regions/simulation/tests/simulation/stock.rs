@@ -2,7 +2,7 @@
 
 use tombolo_simulation::{PathKind, WorldPlan};
 
-use crate::seeds::assert_worlds_hold;
+use crate::coverage::assert_worlds_hold;
 
 fn small(seed: u64) -> WorldPlan {
     let mut plan = WorldPlan::stock(seed);

@@ -38,8 +38,6 @@ use life::StoreProcess;
 use model::StoreModel;
 use peer::Peer;
 
-use crate::seeds::seeds;
-
 const SEEDS: u64 = 1_000;
 const RUNS: usize = 4;
 
@@ -200,7 +198,7 @@ fn assert_seed_holds(seed: u64) {
 
 #[test]
 fn acknowledged_groups_survive_whole_and_nothing_is_invented() {
-    for seed in seeds(0..SEEDS) {
+    for seed in 0..SEEDS {
         assert_seed_holds(seed);
     }
 }

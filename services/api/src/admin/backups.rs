@@ -19,7 +19,7 @@ use crate::request::context::ApiContext;
 
 /// The destination of a backup.
 #[derive(Debug, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = BackupRequest))]
+#[cfg_attr(all(test, feature = "openapi"), derive(utoipa::ToSchema), schema(as = BackupRequest))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct BackupRequestBody {
     /// The absolute path of an empty or missing directory below the setting `backup.directory`.

@@ -21,7 +21,7 @@ const PEER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The reports of all regions that hold data.
 #[derive(Default, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Cluster))]
+#[cfg_attr(all(test, feature = "openapi"), derive(utoipa::ToSchema), schema(as = Cluster))]
 pub(crate) struct RelayedCluster {
     /// The regions that answered, this one first.
     regions: Vec<RelayedReports>,
@@ -30,7 +30,7 @@ pub(crate) struct RelayedCluster {
 
 /// One region's answers, in the form of its own release.
 #[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = RegionReports))]
+#[cfg_attr(all(test, feature = "openapi"), derive(utoipa::ToSchema), schema(as = RegionReports))]
 struct RelayedReports {
     /// Its answer to `GET /v1/region`.
     region: Value,

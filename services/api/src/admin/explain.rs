@@ -25,7 +25,7 @@ use crate::request::context::ApiContext;
 
 /// A question about a credential.
 #[derive(Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ExplainRequest))]
+#[cfg_attr(all(test, feature = "openapi"), derive(utoipa::ToSchema), schema(as = ExplainRequest))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ExplainRequestBody {
     /// A token's name or id, which needs the right to list tokens. The default is the request's own credential.

@@ -23,13 +23,13 @@ use crate::request::definition::strategy;
 
 /// A move of a table's home.
 #[derive(Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = HomeRequest))]
+#[cfg_attr(all(test, feature = "openapi"), derive(utoipa::ToSchema), schema(as = HomeRequest))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct HomeRequestBody {
     /// The new home.
     region: String,
     #[serde(default)]
-    #[cfg_attr(test, schema(inline))]
+    #[cfg_attr(all(test, feature = "openapi"), schema(inline))]
     kind: Kind,
     /// Changes nothing, and shows the result and the writes that the move would leave unreplicated.
     #[serde(default)]
@@ -41,7 +41,7 @@ pub(crate) struct HomeRequestBody {
 
 /// A move of all tables of one home.
 #[derive(Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = FailoverRequest))]
+#[cfg_attr(all(test, feature = "openapi"), derive(utoipa::ToSchema), schema(as = FailoverRequest))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct FailoverRequestBody {
     /// The present home.
@@ -49,7 +49,7 @@ pub(crate) struct FailoverRequestBody {
     /// The new home.
     to: String,
     #[serde(default)]
-    #[cfg_attr(test, schema(inline))]
+    #[cfg_attr(all(test, feature = "openapi"), schema(inline))]
     kind: Kind,
     /// Shows the result of the move, and changes nothing.
     #[serde(default)]
@@ -61,7 +61,7 @@ pub(crate) struct FailoverRequestBody {
 
 /// A planned move needs the former home and loses no write.
 #[derive(Default, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[cfg_attr(all(test, feature = "openapi"), derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 enum Kind {
     #[default]

@@ -28,50 +28,50 @@ const LIFETIME_S_MAX: u64 = 100 * 365 * 86_400;
 
 /// A request for a token.
 #[derive(Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = TokenRequest))]
+#[cfg_attr(all(test, feature = "openapi"), derive(utoipa::ToSchema), schema(as = TokenRequest))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TokenRequestBody {
     /// The holder's name in the audit log.
-    #[cfg_attr(test, schema(min_length = 1, max_length = 256))]
+    #[cfg_attr(all(test, feature = "openapi"), schema(min_length = 1, max_length = 256))]
     name: String,
     /// Several grants, which add up. They replace `scopes`, `spaces`, `tables` and `key_prefix`.
-    #[cfg_attr(test, schema(min_items = 1))]
+    #[cfg_attr(all(test, feature = "openapi"), schema(min_items = 1))]
     grants: Option<Vec<GrantRequestBody>>,
     /// Any of `read`, `write`, `monitor`, `operate` and `administer`. It is required without `grants`.
-    #[cfg_attr(test, schema(min_items = 1))]
+    #[cfg_attr(all(test, feature = "openapi"), schema(min_items = 1))]
     scopes: Option<Vec<String>>,
     /// Names of spaces, or `*`. The default is `default`, or all spaces with `administer` for all tables and keys.
-    #[cfg_attr(test, schema(min_items = 1, max_items = 64))]
+    #[cfg_attr(all(test, feature = "openapi"), schema(min_items = 1, max_items = 64))]
     spaces: Option<Vec<String>>,
     /// Names of tables, and starts of names followed by `*`. The default is all tables.
-    #[cfg_attr(test, schema(min_items = 1, max_items = 64))]
+    #[cfg_attr(all(test, feature = "openapi"), schema(min_items = 1, max_items = 64))]
     tables: Option<Vec<String>>,
     /// The start of every key that the token may use.
     key_prefix: Option<String>,
     /// The time until the token expires. By default it never does.
-    #[cfg_attr(test, schema(value_type = Option<u64>, minimum = 1))]
+    #[cfg_attr(all(test, feature = "openapi"), schema(value_type = Option<u64>, minimum = 1))]
     expires_in_s: Option<NonZeroU64>,
     /// The most requests a second in each region. The default is the region's setting.
-    #[cfg_attr(test, schema(value_type = Option<u32>, minimum = 1))]
+    #[cfg_attr(all(test, feature = "openapi"), schema(value_type = Option<u32>, minimum = 1))]
     requests_per_s_max: Option<NonZeroU32>,
     /// The most connections to each region. The default is the region's setting.
-    #[cfg_attr(test, schema(value_type = Option<u32>, minimum = 1))]
+    #[cfg_attr(all(test, feature = "openapi"), schema(value_type = Option<u32>, minimum = 1))]
     connections_max: Option<NonZeroU32>,
 }
 
 /// One grant of a new token.
 #[derive(Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = GrantRequest))]
+#[cfg_attr(all(test, feature = "openapi"), derive(utoipa::ToSchema), schema(as = GrantRequest))]
 #[serde(deny_unknown_fields, expecting = "a grant")]
 struct GrantRequestBody {
     /// Any of `read`, `write`, `monitor`, `operate` and `administer`.
-    #[cfg_attr(test, schema(min_items = 1))]
+    #[cfg_attr(all(test, feature = "openapi"), schema(min_items = 1))]
     scopes: Vec<String>,
     /// Names of spaces, or `*`. The default is `default`, or all spaces with `administer` for all tables and keys.
-    #[cfg_attr(test, schema(min_items = 1, max_items = 64))]
+    #[cfg_attr(all(test, feature = "openapi"), schema(min_items = 1, max_items = 64))]
     spaces: Option<Vec<String>>,
     /// Names of tables, and starts of names followed by `*`. The default is all tables.
-    #[cfg_attr(test, schema(min_items = 1, max_items = 64))]
+    #[cfg_attr(all(test, feature = "openapi"), schema(min_items = 1, max_items = 64))]
     tables: Option<Vec<String>>,
     /// The start of every key. The default is all keys.
     key_prefix: Option<String>,

@@ -90,5 +90,5 @@ impl<'a> Calls<'a> {
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, feature = "openapi"))]
 mod tests;

@@ -30,7 +30,7 @@ const NO_SUCH_CALL: &str = "the REST API has no call with that method and path; 
 
 /// A REST call, which is judged but not made.
 #[derive(Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ExplainedCall))]
+#[cfg_attr(all(test, feature = "openapi"), derive(utoipa::ToSchema), schema(as = ExplainedCall))]
 #[serde(deny_unknown_fields, expecting = "a call")]
 pub(super) struct CallBody {
     method: String,

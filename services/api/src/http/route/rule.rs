@@ -77,7 +77,7 @@ impl Rule {
     }
 
     /// Describes the rule for the API reference.
-    #[cfg(test)]
+    #[cfg(all(test, feature = "openapi"))]
     pub(crate) fn describe(self) -> String {
         match self {
             Self::Open => "no token".to_owned(),
