@@ -6,14 +6,17 @@ use std::thread;
 
 use serde_json::json;
 use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
-use tombolo_datatypes::Delta;
+use tombolo_datatypes::{Delta, ItemLimits};
 use tombolo_protocol::{
     Frame, Hello, MemberAction, MemberReply, Protocols, Purpose, RefusalCode, TableAction,
     TableReply, TableRequest, Welcome, encode_frame,
 };
 use tombolo_replication::StreamPosition;
 
-use crate::support::{Distance, LocalCluster, LocalRegion, connect, eventually, read_frame};
+use crate::support::{
+    Distance, LocalCluster, LocalRegion, RespClient, connect, eventually, listen_for_redis,
+    read_frame,
+};
 
 const OLDEST: u8 = Protocols::SUPPORTED.min;
 
@@ -28,6 +31,7 @@ fn send(stream: &mut TcpStream, frame: &Frame) {
 /// Starts `a` alone. Its settings name the member `b` and the witness `c`.
 fn start() -> LocalCluster {
     let mut cluster = LocalCluster::unstarted(Distance::None, &|settings| {
+        listen_for_redis(settings);
         settings.replication.identity_check /= 10;
         settings.cluster.witnesses = settings.cluster.regions.split_off(2);
     });
@@ -137,8 +141,13 @@ fn a_token_of_several_grants_waits_for_a_member_of_an_earlier_release() {
     let a = cluster.at_mut("a");
     a.start();
     a.credentials.token = Some(crate::tokens::recover(a));
-    let (_link, answer) = dial_as_b(a, OLDEST);
-    assert!(matches!(answer, Frame::Welcome(_)), "{answer:?}");
+    let [a, b, _] = cluster.all();
+    // Protocol 4 is the last without such tokens.
+    listen_as(b, 4);
+    eventually("b needs an upgrade", || {
+        let members = a.call_admin("GET", "/v1/members").expect(200);
+        members["agreement"]["upgrade_needed"] == json!(["b"])
+    });
 
     let request = json!({"name": "early", "grants": [{"scopes": ["read"]}, {"scopes": ["write"]}]});
     let refused = a.send_admin("POST", "/v1/tokens", Some(&request)).expect(503);
@@ -156,6 +165,20 @@ fn a_volatile_cache_waits_for_a_member_of_an_earlier_release() {
     let definition = json!({"type": "redis", "bytes_max": 1_000, "eviction": "volatile-lru"});
     let refused = a.call("PUT", "/v1/tables/redis-0", Some(&definition)).expect(503);
     assert_eq!(refused["detail"], "The request needs a newer release in b; upgrade first");
+}
+
+#[test]
+fn a_long_string_names_the_member_of_an_earlier_release() {
+    let cluster = start();
+    let a = cluster.at("a");
+    let (_link, answer) = dial_as_b(a, ItemLimits::LONG_STRINGS_PROTOCOL_MIN - 1);
+    assert!(matches!(answer, Frame::Welcome(_)), "{answer:?}");
+    let mut client = RespClient::to(a);
+    eventually("a has heard b", || client.ask("GET k") == "nil");
+    assert_eq!(
+        client.ask(&format!("SET k {}", "x".repeat(2_000_000))),
+        "TRYAGAIN the request needs a newer release in b; upgrade first"
+    );
 }
 
 #[test]

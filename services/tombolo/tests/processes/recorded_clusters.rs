@@ -101,7 +101,7 @@ fn unpack(release: &str) -> LocalCluster {
     let archive = releases.join(format!("{release}.tar.gz"));
     let mut tar = Command::new("tar");
     tar.args(["--extract", "--no-same-owner", "--touch", "--file"]).arg(archive);
-    let output = tar.current_dir(cluster.folder()).output().unwrap();
+    let output = tar.arg("--directory").arg(cluster.folder()).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     cluster
 }
