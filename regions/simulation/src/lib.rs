@@ -66,7 +66,8 @@ mod snapshots;
 mod space_changes;
 #[cfg(test)]
 mod split_groups;
-#[cfg(all(test, feature = "planted-bugs"))]
+#[cfg(test)]
+#[cfg(feature = "planted-bugs")]
 mod stalls;
 #[cfg(test)]
 mod stranded_positions;

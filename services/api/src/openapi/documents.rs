@@ -90,5 +90,6 @@ impl<'a> Calls<'a> {
     }
 }
 
-#[cfg(all(test, feature = "openapi"))]
+#[cfg(test)]
+#[cfg(feature = "openapi")]
 mod tests;
