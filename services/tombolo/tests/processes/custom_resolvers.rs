@@ -20,6 +20,18 @@ function resolve(writes) {   // [{value, deleted, region, written_at}], oldest f
 
 const SUM: &str = "const resolve = writes => writes.reduce((sum, it) => sum + it.value, 0)";
 
+/// Returns the values of the table `t`. A page ends after a time of functions, so even a few items can take several.
+fn scanned_values(region: &LocalRegion) -> Value {
+    let mut items = Vec::new();
+    let mut cursor = String::new();
+    loop {
+        let page = region.get(&format!("/v1/tables/t/items?cursor={cursor}"));
+        items.extend_from_slice(page["items"].as_array().unwrap());
+        let Some(next) = page["next"].as_str() else { return column(&json!(items), "value") };
+        next.clone_into(&mut cursor);
+    }
+}
+
 pub(crate) fn send_source(
     region: &LocalRegion,
     method: &str,
@@ -101,7 +113,7 @@ fn every_kind_of_read_shows_the_merged_value_until_a_write_replaces_its_inputs()
     for region in cluster.all() {
         assert_eq!(region.get(&item("t", "1")), a.get(&item("t", "1")));
         assert_eq!(json!([region.value("t", "1"), region.value("t", "2")]), both);
-        assert_eq!(column(&region.get("/v1/tables/t/items")["items"], "value"), both);
+        assert_eq!(scanned_values(region), both);
         let read = region.call("POST", "/v1/reads", Some(&reads)).expect(200);
         assert_eq!(column(&read["items"], "value"), both);
         assert_eq!(region.metric("tombolo_resolver_run_seconds_count").to_string(), "2");
