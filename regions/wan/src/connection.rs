@@ -28,6 +28,7 @@ pub(crate) async fn relay(
     mut severed: watch::Receiver<u64>,
     timers: &Arc<TimerQueue>,
 ) {
+    let pumps_severed = severed.clone();
     let mut early = Lane::default();
     let crossed = tokio::select! {
         _ = severed.changed() => false,
@@ -47,7 +48,7 @@ pub(crate) async fn relay(
     let ended = match &mut upstream {
         Some(upstream) if crossed => tokio::select! {
             _ = severed.changed() => Err(ResetArrived),
-            ended = exchange(&mut client, upstream, link, early, timers) => ended,
+            ended = exchange(&mut client, upstream, link, &pumps_severed, early, timers) => ended,
         },
         _ => Err(ResetArrived),
     };
@@ -96,13 +97,21 @@ async fn exchange(
     client: &mut TcpStream,
     upstream: &mut TcpStream,
     link: &WanLink,
+    severed: &watch::Receiver<u64>,
     early: Lane,
     timers: &Arc<TimerQueue>,
 ) -> Result<(), ResetArrived> {
     let (client_read, client_write) = client.split();
     let (upstream_read, upstream_write) = upstream.split();
-    let forward = pump::pump(client_read, upstream_write, &link.path, early, timers);
-    let back = pump::pump(upstream_read, client_write, &link.return_path, Lane::default(), timers);
+    let forward = pump::pump(client_read, upstream_write, &link.path, severed, early, timers);
+    let back = pump::pump(
+        upstream_read,
+        client_write,
+        &link.return_path,
+        severed,
+        Lane::default(),
+        timers,
+    );
     match tokio::try_join!(forward, back)? {
         (PumpOutcome::Delivered, PumpOutcome::Delivered) => Ok(()),
         // The reset for a write to a closed peer takes the path's delay too.

@@ -14,6 +14,7 @@ use std::time::Instant;
 use tokio::io::{AsyncRead, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
+use tokio::sync::watch;
 
 use crate::lane::{Lane, StreamEnd};
 use crate::path::{Connectivity, WanPath};
@@ -35,7 +36,7 @@ pub(crate) enum PumpOutcome {
     ReceiverGone,
 }
 
-/// The sender's reset has reached the receiver.
+/// The sender's reset has reached the receiver, or the connection is severed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ResetArrived;
 
@@ -44,6 +45,7 @@ pub(crate) async fn pump(
     mut source: ReadHalf<'_>,
     mut sink: WriteHalf<'_>,
     path: &WanPath,
+    severed: &watch::Receiver<u64>,
     mut lane: Lane,
     timers: &Arc<TimerQueue>,
 ) -> Result<PumpOutcome, ResetArrived> {
@@ -54,6 +56,10 @@ pub(crate) async fn pump(
     loop {
         let now = Instant::now();
         let condition = *changes.borrow_and_update();
+        // This follows the read of the condition, so a later healing delivers nothing of a severed connection.
+        if severed.borrow().has_changed() {
+            return Err(ResetArrived);
+        }
         if revision.replace(condition.revision) != Some(condition.revision) {
             lane.reschedule(|bytes| path.admit(now, bytes));
         }

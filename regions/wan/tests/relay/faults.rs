@@ -130,6 +130,21 @@ fn a_cut_connection_can_be_severed() {
     assert_eq!(read_error(&mut server), ErrorKind::ConnectionReset);
 }
 
+/// The relay's thread may learn of both calls at once. It takes a few rounds to meet that case.
+#[test]
+fn healing_delivers_no_bytes_of_a_severed_connection() {
+    let world = World::apart(ms(0));
+    for _ in 0..50 {
+        let (mut client, mut server) = world.pair();
+        world.wan.cut("a", "b").unwrap();
+        client.write_all(b"held").unwrap();
+        world.pass_time();
+        world.wan.sever("a", "b").unwrap();
+        world.wan.heal("a", "b").unwrap();
+        assert_eq!(read_error(&mut server), ErrorKind::ConnectionReset);
+    }
+}
+
 #[test]
 fn a_slowed_link_takes_its_new_delay() {
     let world = World::apart(ms(0));
