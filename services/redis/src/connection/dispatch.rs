@@ -91,6 +91,7 @@ impl RedisConnection<'_> {
         let (name, arity, request) = look_up(request)?;
         self.command = commands::full_name(name, request.words());
         let taken = check_arity(name, arity, request.words())
+            .and_then(|()| self.check_connection(name))
             .and(lengths)
             .and_then(|()| self.admit(name, request))
             .and_then(|request| self.queue(request));
@@ -100,7 +101,8 @@ impl RedisConnection<'_> {
         taken
     }
 
-    fn admit(&mut self, name: &str, request: AdmittedRequest) -> Result<AdmittedRequest, Reply> {
+    /// Refuses a command that does not fit the connection's state or its listener.
+    fn check_connection(&self, name: &str) -> Result<(), Reply> {
         if self.needs_token() && !matches!(name, "auth" | "hello" | "quit" | "reset") {
             return Err(Reply::error("NOAUTH Authentication required."));
         }
@@ -117,6 +119,10 @@ impl RedisConnection<'_> {
                 "ERR Can't execute '{name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
             )));
         }
+        Ok(())
+    }
+
+    fn admit(&mut self, name: &str, request: AdmittedRequest) -> Result<AdmittedRequest, Reply> {
         let request = self.with_script(request);
         if self.server.region.awaits_data() && request.needs_data() {
             return Err(error_reply(SubmitError::Empty));

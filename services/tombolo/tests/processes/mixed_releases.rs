@@ -175,10 +175,16 @@ fn a_long_string_names_the_member_of_an_earlier_release() {
     assert!(matches!(answer, Frame::Welcome(_)), "{answer:?}");
     let mut client = RespClient::to(a);
     eventually("a has heard b", || client.ask("GET k") == "nil");
+    let write = format!("SET k {}", "x".repeat(2_000_000));
     assert_eq!(
-        client.ask(&format!("SET k {}", "x".repeat(2_000_000))),
+        client.ask(&write),
         "TRYAGAIN the request needs a newer release in b; upgrade first"
     );
+
+    // No upgrade would help a subscriber.
+    assert_eq!(client.ask("SUBSCRIBE c"), "[subscribe c 1]");
+    let refused = client.ask(&write);
+    assert!(refused.starts_with("ERR Can't execute 'set'"), "{refused}");
 }
 
 #[test]
