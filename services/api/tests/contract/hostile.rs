@@ -88,13 +88,18 @@ async fn a_write_that_offers_a_websocket_is_stored() {
 
 /// `serde_json` reserves this name, and makes no `RawValue` of a text that has it.
 #[actix_rt::test]
-async fn a_value_with_a_reserved_name_is_returned_as_sent() {
+async fn a_value_with_a_reserved_name_is_returned_as_sent_and_named_by_the_export() {
     let running = Running::with_tables().await;
     let path = "/v1/tables/reg/items/k";
     let value = r#"{"$serde_json::private::RawValue":"1"}"#;
     assert_eq!(running.put(path, value).await.status, 201);
     let reply = running.get(path).await;
     assert!(reply.text().contains(&format!(r#""value":{value},"#)), "{reply:?}");
+    let export = running
+        .call("POST", "/v1/tables/reg/export", "Content-Type: application/json\r\n", "{}")
+        .await;
+    assert_eq!(export.status, 500, "{export:?}");
+    assert!(export.text().contains(r#"value of \"k\" has the reserved name"#), "{export:?}");
     running.stop().await;
 }
 
