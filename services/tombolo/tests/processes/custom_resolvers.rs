@@ -22,14 +22,7 @@ const SUM: &str = "const resolve = writes => writes.reduce((sum, it) => sum + it
 
 /// Returns the values of the table `t`. A page ends after a time of functions, so even a few items can take several.
 fn scanned_values(region: &LocalRegion) -> Value {
-    let mut items = Vec::new();
-    let mut cursor = String::new();
-    loop {
-        let page = region.get(&format!("/v1/tables/t/items?cursor={cursor}"));
-        items.extend_from_slice(page["items"].as_array().unwrap());
-        let Some(next) = page["next"].as_str() else { return column(&json!(items), "value") };
-        next.clone_into(&mut cursor);
-    }
+    column(&json!(all_pages(region, "t/items?").items), "value")
 }
 
 pub(crate) fn send_source(
