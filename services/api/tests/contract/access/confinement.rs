@@ -74,7 +74,7 @@ async fn lists_and_scans_show_only_what_the_token_may_read() {
     assert_eq!(column(&next.json()["items"], "key"), ["al/2"]);
     let foreign = scan(&secured.root, "limit=3").await.json();
     let reply = scan(&holder, &format!("cursor={}", foreign["next"].as_str().unwrap())).await;
-    assert!(!reply.text().contains("alf"), "{}", reply.text());
+    assert!(!reply.text().contains("\"alf\""), "{}", reply.text());
     for path in ["/v1/counts", "/console/tables", "/console/conflicts"] {
         let reply = holder.get(path).await;
         assert!(

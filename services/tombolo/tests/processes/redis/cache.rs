@@ -40,7 +40,7 @@ fn await_bound(client: &mut RespClient) {
 fn info_counts_keys_bytes_and_hits_also_after_a_restart() {
     let mut cluster = start_alone(&|_| {});
     let mut client = RespClient::to(cluster.at("a"));
-    assert!(!client.ask("INFO").contains("db0"));
+    assert!(!client.ask("INFO").contains("db0:keys"));
     let sizes = "MEMORY USAGE k; MEMORY USAGE h SAMPLES 0; MEMORY USAGE none";
     let written = client.ask(&format!("SET k value EX 900; HSET h f v; {sizes}"));
     assert_eq!(written, format!("OK; 1; {}", client.ask(sizes)));

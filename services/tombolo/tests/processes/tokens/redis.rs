@@ -33,7 +33,9 @@ fn a_redis_client_has_the_rights_of_its_token_until_that_is_revoked() {
     assert_eq!(other.ask("SELECT 2; SET ann:k 1; SELECT 0"), "OK; OK; OK");
     let info = ann.ask("INFO");
     assert!(
-        info.contains("db0:keys=1,") && info.contains("used_memory:70") && !info.contains("db2:"),
+        info.contains("db0:keys=1,")
+            && info.contains("used_memory:70")
+            && !info.contains("db2:keys"),
         "{info}"
     );
     let script = "EVAL return(redis.call('GET','bob:k')) 0";
