@@ -68,7 +68,7 @@ pub(super) fn check_length(manifest: &BackupManifest, bytes: u64) -> Result<(), 
 
 /// A directory or a bucket. Only a bucket repeats what has failed.
 pub trait Repository {
-    /// Lists the names of the folders.
+    /// Lists the names of the folders, sorted. So all commands agree on the order of backups with the same time.
     fn folders(&self, time: RetryTime) -> anyhow::Result<Vec<String>>;
 
     /// Reads the manifest of a folder.
@@ -125,6 +125,7 @@ impl Repository for LocalRepository<'_> {
                 names.extend(entry.file_name().into_string());
             }
         }
+        names.sort_unstable();
         Ok(names)
     }
 

@@ -13,7 +13,8 @@ use super::faulty_bucket::S3Fault;
 use super::schedule::{alone, configured};
 use crate::spaces::{await_ready, create, listed};
 use crate::support::{
-    CliRun, Distance, LocalCluster, LocalRegion, RegionClient, column, eventually, item,
+    CliRun, Distance, LocalCluster, LocalRegion, RegionClient, column, copy_directory, eventually,
+    item,
 };
 
 /// Writes an item of `notes`, and returns its `written_at`.
@@ -150,6 +151,30 @@ fn another_region_s_backup_replaces_a_corrupt_one() {
     let restored = restore_table(a, from, &time, "before").expect_notes();
     assert!(restored.errors.contains("warning: skipping"), "{restored:?}");
     assert_eq!(a.value("before", "k"), 1);
+}
+
+/// Regions that start together can take their first backups in the same millisecond.
+#[test]
+fn the_list_and_the_restore_agree_on_the_newest_of_backups_with_one_time() {
+    let [root, copies] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let mut cluster = cluster_with_archive(root.path(), &["a"]);
+    let a = cluster.at_mut("a");
+    await_archived(a);
+    let time = write(a, "k", 1);
+    await_archived(a);
+    let original = backups(a, root.path().to_str().unwrap()).remove(0).remove(0);
+    let original = Path::new(original["path"].as_str().unwrap());
+    let paths = ["1", "2", "3", "4", "5", "6"].map(|name| copies.path().join(name));
+    a.stop();
+    for path in &paths {
+        copy_directory(original, path);
+    }
+    a.start();
+
+    let from = copies.path().to_str().unwrap();
+    assert_eq!(column(&json!(backups(a, from)[0]), "path"), json!(paths));
+    let restored = restore_table(a, from, &time, "before").expect_notes();
+    assert!(restored.errors.contains(&format!("replaying {from}/6 ")), "{restored:?}");
 }
 
 #[test]
