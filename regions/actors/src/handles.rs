@@ -20,7 +20,7 @@ pub use self::data::Data;
 pub use self::feed::Feed;
 pub use self::health::Health;
 pub use self::maintenance::Maintenance;
-pub use self::peers::{ClaimRound, Peers, Routed};
+pub use self::peers::{Backlog, ClaimRound, Peers, Routed};
 use crate::boot::actors::Actors;
 use crate::boot::process::Process;
 use crate::status::metrics::RegionMetrics;

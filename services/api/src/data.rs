@@ -1,5 +1,6 @@
 //! These handlers serve applications' data: items, scans, indexes, conflicts and tables.
 
+pub(crate) mod backlog;
 pub(crate) mod changes;
 pub(crate) mod conflicts;
 pub(crate) mod entries;

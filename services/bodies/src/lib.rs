@@ -18,6 +18,7 @@
 
 pub mod anomalies;
 pub mod audit;
+pub mod backlog;
 pub mod backups;
 pub mod capacity;
 pub mod cluster;

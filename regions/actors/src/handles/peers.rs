@@ -4,6 +4,7 @@
 //! Published views and acknowledgements wake it. Requests over the configured limit are refused before
 //! anything is done.
 
+mod backlog;
 mod claims;
 mod holders;
 mod losses;
@@ -21,6 +22,7 @@ use tombolo_replication::read_router::{
 };
 use tombolo_storage::View;
 
+pub use self::backlog::Backlog;
 pub use self::claims::ClaimRound;
 use self::staleness::HomeEvidence;
 use crate::boot::actors::Actors;

@@ -5,7 +5,7 @@
 //! database follows the earlier ones, so it stands for all of them.
 
 use tombolo_causality::{Dot, Session, VersionVector};
-use tombolo_region::{CheckedView, RestrictedRegion};
+use tombolo_region::{Backlog, CheckedView, RestrictedRegion};
 use tombolo_replication::request::RequestOutcome;
 use tombolo_replication::{Reign, TableDefinition, TableId};
 
@@ -104,6 +104,15 @@ impl ConnectionHistory {
     /// Returns the writes that a message must follow.
     pub(super) fn writes(&mut self, view: &CheckedView) -> VersionVector {
         self.drop_lost(view);
+        self.last_writes()
+    }
+
+    /// Lists the connected regions that lack the writes.
+    pub fn backlog(&self, region: &RestrictedRegion) -> Vec<Backlog> {
+        region.backlog(&self.last_writes())
+    }
+
+    fn last_writes(&self) -> VersionVector {
         let writes = self.databases.iter().filter_map(|(_, database)| database.last_write);
         writes.map(|write| (write.dot.replica, write.dot.seq)).collect()
     }

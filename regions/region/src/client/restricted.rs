@@ -13,7 +13,9 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use tokio::time::{Instant, Sleep};
-use tombolo_actors::{ForwardHandler, Impairment, PubSub, RequestError, SubmitError, TableError};
+use tombolo_actors::{
+    Backlog, ForwardHandler, Impairment, PubSub, RequestError, SubmitError, TableError,
+};
 use tombolo_causality::{Dot, RegionId, ReplicaId, StartTags, VersionVector};
 use tombolo_memory::{Account, MemoryBudget, PoolPermit, UserId};
 use tombolo_replication::access::Scope;
@@ -210,6 +212,10 @@ impl RestrictedRegion {
 
     pub fn holders(&self, dot: &Dot) -> Vec<RegionId> {
         self.0.peers().holders(dot)
+    }
+
+    pub fn backlog(&self, written: &VersionVector) -> Vec<Backlog> {
+        self.0.peers().backlog(written)
     }
 
     pub fn unconfirmed_holders(

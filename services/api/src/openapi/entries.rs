@@ -46,6 +46,9 @@ pub(super) fn operations() -> Vec<OperationSpec> {
             .body(json_body("The writes. Each meets the stored item, and none may be a `check`.", "Writes"))
             .reply(json(200, "Each entry has its own `status`, and no `version`.", "BatchResults"))
             .problems(&[GUARANTEES, CONCERN, CONDITIONS, JSON_BODY, ENTRIES, BEHIND, WRITE_ITEM]),
+        describe(Route::Backlog, "get_backlog", "items")
+            .summary("List the connected regions that lack the session's writes, so that a bulk load can wait")
+            .reply(json(200, "The list is empty if all have caught up.", "Backlog")),
         describe(Route::Reads, "read_items", "items")
             .summary("Read several items from one view")
             .parameters(&[&READ])

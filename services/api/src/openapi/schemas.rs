@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde_json::Value as Json;
 use tombolo_bodies::audit::AuditBody;
+use tombolo_bodies::backlog::BacklogBody;
 use tombolo_bodies::backups::BackupBody;
 use tombolo_bodies::capacity::CapacityBody;
 use tombolo_bodies::convergence::{DigestBody, VerificationBody, VerificationsBody};
@@ -217,6 +218,7 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<whole::ImportRequest>(&mut all);
     add::<ExportPageBody>(&mut all);
     add::<ImportBody>(&mut all);
+    add::<BacklogBody>(&mut all);
     add::<entries::Reads>(&mut all);
     add::<entries::ReadResults>(&mut all);
     add::<IndexesBody>(&mut all);

@@ -3,6 +3,7 @@
 use core::fmt::Display;
 use core::time::Duration;
 
+use tombolo_region::Backlog;
 use tombolo_resp::{Bytes, Reply};
 
 use super::RedisConnection;
@@ -16,8 +17,11 @@ pub(super) const VERSION: &str = "7.0.15";
 /// The unit in which Linux reports processor time.
 const TICK_MS: u64 = 10;
 
-/// The only section that a plain `INFO` leaves out.
 const COMMANDSTATS: &str = "Commandstats";
+pub(super) const BACKLOG: &str = "Backlog";
+
+/// The sections that a plain `INFO` leaves out.
+const ON_REQUEST: [&str; 2] = [COMMANDSTATS, BACKLOG];
 
 type InfoSection = (&'static str, fn(&RedisConnection<'_>, &mut InfoFields));
 
@@ -28,6 +32,7 @@ const SECTIONS: &[InfoSection] = &[
     ("Persistence", persistence),
     ("Stats", stats),
     ("Replication", replication),
+    (BACKLOG, backlog),
     ("CPU", cpu),
     (COMMANDSTATS, commandstats),
     ("Errorstats", errorstats),
@@ -65,7 +70,7 @@ impl RedisConnection<'_> {
         let sections =
             if self.entry.socket.is_to_sentinel() { SENTINEL_SECTIONS } else { SECTIONS };
         for (name, fill) in sections {
-            if wants_all || is_asked(name) || wants_default && *name != COMMANDSTATS {
+            if wants_all || is_asked(name) || wants_default && !ON_REQUEST.contains(name) {
                 let mut fields = InfoFields::default();
                 fill(self, &mut fields);
                 texts.push(format!("# {name}\r\n{}", fields.0.concat()));
@@ -140,6 +145,17 @@ fn stats(connection: &RedisConnection<'_>, fields: &mut InfoFields) {
 fn replication(connection: &RedisConnection<'_>, fields: &mut InfoFields) {
     fields.add("role", if connection.server.region.is_ready() { "master" } else { "slave" });
     fields.add("connected_slaves", 0);
+}
+
+fn backlog(connection: &RedisConnection<'_>, fields: &mut InfoFields) {
+    let entries = connection.client.history.backlog(&connection.server.region);
+    for (nth, Backlog { region, written, received }) in entries.into_iter().enumerate() {
+        let value = format!(
+            "region={region},replica={},written={},received={received}",
+            written.replica, written.seq
+        );
+        fields.add(&format!("backlog{nth}"), value);
+    }
 }
 
 fn cpu(_: &RedisConnection<'_>, fields: &mut InfoFields) {

@@ -17,6 +17,10 @@ use super::info::InfoFields;
 impl RedisConnection<'_> {
     /// Answers `INFO` outside a transaction, where it may wait for a count of keys.
     pub(super) async fn info_after_count(&mut self, asked: &[Bytes]) -> CommandResult {
+        // An import asks for this section many times a second, and it needs no count.
+        if matches!(asked, [only] if only.eq_ignore_ascii_case(super::info::BACKLOG.as_bytes())) {
+            return self.info(asked);
+        }
         let region = &self.server.region;
         let context = &self.client.context;
         if (0..DATABASES).any(|database| context.grants().may_read(table_of(database), "")) {

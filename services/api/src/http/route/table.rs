@@ -64,6 +64,7 @@ routes! {
         .with(&[NeedsData, ChangesNothing, FollowersRead, HasEntries]);
     Export = api("/v1/tables/{table}/export").post(Scope(Read)).with(&[NeedsData, ChangesNothing]);
     Import = api("/v1/tables/{table}/import").post(Scope(Write)).with(&[NeedsData, Unaudited]);
+    Backlog = api("/v1/backlog").get(Scope(Write)).with(&[NeedsData]);
     // Each region serves its own feed, and a forwarded stream would never end.
     Changes = api("/v1/changes").get(Scope(Read)).post(Scope(Read))
         .with(&[NeedsData, ChangesNothing, FollowersRead, NotForwarded]);

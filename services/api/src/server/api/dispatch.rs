@@ -13,7 +13,9 @@ use crate::admin::{
     agreement, audit, backups, cluster, digests, events, explain, homes, members, redis_key,
     region, rehearsal, resolvers, settings, spaces, tokens, verify,
 };
-use crate::data::{changes, conflicts, entries, history, indexes, items, scan, tables, whole};
+use crate::data::{
+    backlog, changes, conflicts, entries, history, indexes, items, scan, tables, whole,
+};
 use crate::http::route::{Route, Variable, Verb};
 use crate::openapi::{self, pages};
 use crate::problem::Problem;
@@ -45,6 +47,7 @@ impl Api {
             Route::Reads => Box::pin(entries::read(cx, request, access)).await,
             Route::Export => Box::pin(whole::export::answer(cx, request)).await,
             Route::Import => Box::pin(whole::import::answer(cx, request, access)).await,
+            Route::Backlog => Ok(backlog::get(cx, request)),
             Route::Changes if is_read => {
                 Box::pin(changes::get(cx, request, request.query(), &self.0.streams)).await
             }

@@ -14,7 +14,7 @@ const STATE: &str = "monitor operate";
 const OPEN: &str = "nobody read write monitor operate";
 
 /// Methods, a path, and the callers beside `administer` who may make the call.
-const RULES: [(&str, &str, &str); 67] = [
+const RULES: [(&str, &str, &str); 68] = [
     ("GET", "/livez", OPEN),
     ("GET", "/readyz", OPEN),
     ("GET", "/", ANY),
@@ -40,6 +40,7 @@ const RULES: [(&str, &str, &str); 67] = [
     ("POST", "/v1/transactions", "write"),
     ("POST", "/v1/batch", "write"),
     ("POST", "/v1/batch/dry-run", "write"),
+    ("GET", "/v1/backlog", "write"),
     ("POST", "/v1/reads", "read"),
     ("POST", "/v1/tables/{table}/export", "read"),
     ("POST", "/v1/tables/{table}/import", "write"),

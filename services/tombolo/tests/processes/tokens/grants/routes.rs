@@ -32,7 +32,7 @@ const NEEDS: &[(&str, &str, Need)] = &[
     ("GET POST", "/console/{page}", Nothing),
     ("GET", "/metrics /v1/capacity /v1/cluster /v1/counts /v1/series /v1/settings", Nothing),
     ("GET", "/v1/links /v1/members /v1/region /v1/verifications", Nothing),
-    ("GET", "/v1/tables /v1/changes /v1/conflicts", Nothing),
+    ("GET", "/v1/backlog /v1/tables /v1/changes /v1/conflicts", Nothing),
     ("POST", "/v1/access/explain /v1/changes", Nothing),
     ("GET", "/v1/audit /v1/digests /v1/events /v1/resolvers /v1/tokens", Cluster),
     ("POST", "/v1/backups /v1/failover /v1/members /v1/promotion /v1/tokens /v1/verify", Cluster),
