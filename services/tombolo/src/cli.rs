@@ -9,6 +9,7 @@ mod forks;
 mod import;
 mod items;
 mod operators;
+mod pacing;
 #[cfg(test)]
 mod page_tests;
 mod resolvers;
@@ -48,6 +49,7 @@ pub(crate) use self::operators::{
     ConflictsArgs, ConflictsSubcommand, LinksArgs, LinksSubcommand, MembersArgs, MembersSubcommand,
     RegionsArgs, WatchArgs,
 };
+pub(crate) use self::pacing::PacingArgs;
 pub(crate) use self::resolvers::{Install, ResolversArgs, ResolversSubcommand};
 pub(crate) use self::setup::{Doctor, Init, StorageCheck, StorageInit};
 pub(crate) use self::simulate::Simulate;

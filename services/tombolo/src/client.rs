@@ -243,7 +243,7 @@ impl CliClient {
             request = request.header(AUTHORIZATION, authorization);
         }
         let session = call.space.is_none().then_some(&self.session);
-        let token = session.and_then(CliSession::token).map(|token| (SESSION, token));
+        let token = session.and_then(CliSession::header);
         for (name, value) in call.headers.iter().cloned().chain(token) {
             // As a string, a value could hold only ASCII. The region decides what it accepts.
             let value = HeaderValue::from_bytes(value.as_bytes());

@@ -17,6 +17,7 @@ mod items;
 mod links;
 mod load;
 mod members;
+mod pacer;
 mod pages;
 mod question;
 mod regions;

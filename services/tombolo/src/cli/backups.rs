@@ -48,6 +48,7 @@ pub(crate) struct BackupsArgs {
 /// that data.
 #[derive(Clone, Debug, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
+#[command(mut_arg("no_pacing", |option| option.requires("table").conflicts_with("to")))]
 pub(crate) struct Restore {
     /// The backup: a directory on this machine, or `s3://BUCKET/PREFIX/NAME`.
     #[arg(long, value_name = "DIR|URL")]
@@ -89,6 +90,8 @@ pub(crate) struct Restore {
     /// first writes stay, and the command exits with 4 if they differ from the backup.
     #[arg(long, requires = "table", conflicts_with = "to")]
     pub(crate) resume: bool,
+    #[command(flatten)]
+    pub(crate) pacing: super::PacingArgs,
 }
 
 impl Restore {

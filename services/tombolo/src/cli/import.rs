@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 
+use super::PacingArgs;
+
 /// Copy the keys of a running Redis server, with their TTLs, to a region's Redis listener.
 ///
 /// Keys of the same name are replaced. --token and --ca apply to the target, --to. Exits with 4 if data was not copied.
@@ -32,4 +34,6 @@ pub(crate) struct Import {
     /// Write nothing, and name the keys that differ between the source and the target. Exits with 4 if there are any.
     #[arg(long, conflicts_with = "follow")]
     pub(crate) compare: bool,
+    #[command(flatten)]
+    pub(crate) pacing: PacingArgs,
 }

@@ -7,8 +7,8 @@ use clap::{Args, ValueEnum};
 use encoding_rs::Encoding;
 use tombolo_files::{Cells, InputFormat, ReadOptions};
 
-use super::TimeToLive;
 use super::client_args::{ConcernArgs, ReadArgs, WriteArgs};
+use super::{PacingArgs, TimeToLive};
 
 /// The items to read.
 #[derive(Debug, Args)]
@@ -56,6 +56,7 @@ pub(crate) struct Put {
 
 /// The options for loading a file.
 #[derive(Debug, Default, Args)]
+#[command(mut_arg("no_pacing", |option| option.requires("from").help_heading(HEADING)))]
 pub(crate) struct LoadArgs {
     /// Show what would be written and what the region would refuse, and write nothing.
     #[arg(long, requires = "from", help_heading = HEADING)]
@@ -72,6 +73,8 @@ pub(crate) struct LoadArgs {
     /// The encoding of a file that is neither UTF-8 nor UTF-16, such as windows-1252.
     #[arg(long, value_name = "NAME", requires = "from", value_parser = encoding, help_heading = HEADING)]
     encoding: Option<&'static Encoding>,
+    #[command(flatten)]
+    pub(crate) pacing: PacingArgs,
 }
 
 const HEADING: &str = "Loading a file";

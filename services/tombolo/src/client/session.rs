@@ -72,6 +72,11 @@ impl CliSession {
         self.token.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    /// Returns the request header that carries the token.
+    pub(crate) fn header(&self) -> Option<(&'static str, String)> {
+        self.token().map(|token| (super::SESSION, token))
+    }
+
     /// Stores the token of a response.
     pub(crate) fn advance(&self, token: &str) {
         *self.token.lock().unwrap_or_else(PoisonError::into_inner) = Some(token.to_owned());

@@ -3,6 +3,7 @@
 //! It only reads from the source. One transaction replaces each key and sets its deadline, so an interrupted import
 //! can be repeated. `copier/large.rs` has the one exception.
 
+mod backlog;
 mod compare;
 mod connection;
 mod copier;

@@ -10,6 +10,7 @@ mod batch;
 mod dry_run;
 mod existing;
 mod lanes;
+mod pacing;
 mod parts;
 mod preview;
 mod progress;
@@ -28,6 +29,7 @@ use tombolo_files::{ItemFile, SeenKeys};
 use self::batch::BatchWriter;
 use self::existing::ExistingItems;
 use self::lanes::Lanes;
+use self::pacing::LoadPacer;
 use self::progress::LoadProgress;
 use self::writer::{ItemWriter, WriteMode};
 use super::CommandContext;
@@ -81,7 +83,8 @@ fn send(
     let single =
         ItemWriter { client: &cx.client, url: &cx.options.url, arguments, mode, has_default_ttl };
     let existing = ExistingItems::new(cx, &arguments.table, Some(table), progress);
-    let writer = BatchWriter::new(single, existing, progress);
+    let pacer = LoadPacer::new(cx, arguments, source.bar());
+    let writer = BatchWriter::new(single, existing, pacer, progress);
     let read = thread::scope(|scope| {
         let mut lanes = Lanes::new((0..jobs).map(|_| {
             let (queue, batches) = sync_channel(1);

@@ -50,6 +50,7 @@ mod memory;
 mod mixed_load;
 mod mixed_releases;
 mod nodes;
+mod pacing;
 mod partial_cut;
 mod postgres;
 mod pruning;

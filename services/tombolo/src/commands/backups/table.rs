@@ -13,7 +13,7 @@ use tombolo_replication::TableName;
 use super::choice::ChosenBackup;
 use super::source;
 use super::table_export::{self, ItemForm};
-use crate::cli::{Put, Restore};
+use crate::cli::{PacingArgs, Put, Restore};
 use crate::commands::load::whole::target;
 use crate::commands::{CommandContext, export, load};
 use crate::failure::CliError;
@@ -22,6 +22,7 @@ use crate::failure::CliError;
 pub(super) struct TargetTable<'a> {
     name: &'a str,
     existing: Option<TableBody>,
+    pacing: PacingArgs,
 }
 
 impl<'a> TargetTable<'a> {
@@ -36,7 +37,7 @@ impl<'a> TargetTable<'a> {
         if existing.is_some() && !arguments.resume {
             return Err(CliError::TableExists { name: name.to_owned() });
         }
-        Ok(Self { name, existing })
+        Ok(Self { name, existing, pacing: arguments.pacing })
     }
 
     /// Fills this table from `table` of `backup`.
@@ -56,7 +57,8 @@ impl<'a> TargetTable<'a> {
             None => target::define(cx, self.name, &header)?,
         }
         let summary_fields = backup.replay_fields.clone();
-        let put = Put { table: self.name.to_owned(), summary_fields, ..Put::default() };
+        let mut put = Put { table: self.name.to_owned(), summary_fields, ..Put::default() };
+        put.loading.pacing = self.pacing;
         let complete = export::report_omissions("not restored", &omissions);
         let Err(failure) = load::run(cx, &put, &file) else { return complete };
         let advice = if matches!(failure, CliError::LeftOut) {

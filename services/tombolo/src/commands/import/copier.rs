@@ -11,13 +11,14 @@ use tombolo_datatypes::redis::Kind;
 use tombolo_resp::{Bytes, Parser, Reply};
 
 pub(super) use self::large::is_temporary;
-use super::DATABASES;
 use super::connection::{RespConnection, TOO_LARGE, error_kind, reason, strings};
 use super::deadline::DeadlineCommand;
 use super::key::{BATCH_BYTES, EncodedTransaction, ImportedKey, measure};
 use super::miss::Miss;
 use super::route::{DatabasePair, ServerPair};
 use super::watcher::SourceWatcher;
+use super::{DATABASES, backlog};
+use crate::commands::pacer::{Pacer, WritePermit};
 use crate::failure::CliError;
 
 /// The attempts of a write that gets `TRYAGAIN`, and the pause between them.
@@ -30,6 +31,8 @@ pub(super) struct Copier<'a> {
     deadlines: DeadlineCommand,
     /// It exists while the source is followed.
     watcher: Option<&'a mut SourceWatcher>,
+    /// Without it, no write waits for other regions.
+    pacer: Option<&'a Pacer>,
     bar: &'a ProgressBar,
     /// The result for each key so far.
     pub(super) outcomes: Vec<(Bytes, Result<(), Miss>)>,
@@ -39,10 +42,19 @@ impl<'a> Copier<'a> {
     pub(super) fn new(
         servers: &'a mut ServerPair,
         watcher: Option<&'a mut SourceWatcher>,
+        pacer: Option<&'a Pacer>,
         bar: &'a ProgressBar,
     ) -> Self {
         let ServerPair { source, target, source_deadlines, .. } = servers;
-        Self { source, target, deadlines: *source_deadlines, watcher, bar, outcomes: Vec::new() }
+        Self {
+            source,
+            target,
+            deadlines: *source_deadlines,
+            watcher,
+            pacer,
+            bar,
+            outcomes: Vec::new(),
+        }
     }
 
     /// Gives each key in the target the value and the deadline that it has in the source now.
@@ -139,7 +151,24 @@ impl<'a> Copier<'a> {
         }
     }
 
+    /// Waits until the other regions have room for `bytes`.
+    fn admit(&mut self, bytes: usize) -> Result<Option<WritePermit<'a>>, CliError> {
+        let Some(pacer) = self.pacer else { return Ok(None) };
+        match pacer.admit(bytes, self.bar, || backlog::read(self.target)) {
+            // The write meets the same refusal, and knows whether to try again.
+            Err(CliError::RedisRefused { .. }) => Ok(None),
+            admitted => admitted,
+        }
+    }
+
     fn write_all(&mut self, writes: &[(Bytes, EncodedTransaction)]) -> Result<(), CliError> {
+        let bytes = writes.iter().map(|(_, write)| write.bytes.len()).sum();
+        if writes.len() > 1 && self.pacer.is_some_and(|pacer| pacer.is_too_large(bytes)) {
+            return writes
+                .chunks(writes.len().div_ceil(2))
+                .try_for_each(|half| self.write_all(half));
+        }
+        let _permit = self.admit(bytes)?;
         let mut errors = Vec::new();
         for (_, write) in writes {
             self.target.queued.extend_from_slice(&write.bytes);

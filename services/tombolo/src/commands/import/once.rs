@@ -12,6 +12,7 @@ use super::miss::{Miss, about_key};
 use super::route::{DatabasePair, Route, ServerPair};
 use super::scan::KeyScan;
 use crate::cli::OutputFormat;
+use crate::commands::pacer::Pacer;
 use crate::failure::CliError;
 use crate::output::{Printer, print_note, progress};
 
@@ -37,7 +38,9 @@ pub(super) fn run(route: &Route, printer: &mut Printer) -> Result<(), CliError> 
     let bar = progress(None);
     bar.enable_steady_tick(Duration::from_millis(100));
     let mut counts = CopyCounts::default();
-    let copy = |database| copy_database(&mut servers, route.pair(database), &bar, &mut counts);
+    let copy = |database| {
+        copy_database(&mut servers, route.pair(database), &route.pacer, &bar, &mut counts)
+    };
     let ended = databases.into_iter().try_for_each(copy);
     bar.finish_and_clear();
     let CopyCounts { written, gone, failed } = counts;
@@ -64,6 +67,7 @@ pub(super) fn run(route: &Route, printer: &mut Printer) -> Result<(), CliError> 
 fn copy_database(
     servers: &mut ServerPair,
     pair: DatabasePair,
+    pacer: &Pacer,
     bar: &ProgressBar,
     counts: &mut CopyCounts,
 ) -> Result<(), CliError> {
@@ -77,7 +81,7 @@ fn copy_database(
     while let Some(names) = scan.next_page(&mut servers.source)? {
         bar.set_message(format!("database {}: {seen}{total} keys", pair.from));
         seen += names.len();
-        let mut copier = Copier::new(servers, None, bar);
+        let mut copier = Copier::new(servers, None, Some(pacer), bar);
         let ended = copier.copy(pair, &names);
         for (name, outcome) in copier.outcomes {
             match outcome {

@@ -10,12 +10,14 @@ use super::deadline::DeadlineCommand;
 use super::endpoint::RedisEndpoint;
 use super::info::ServerInfo;
 use crate::cli::{ClientArgs, Import};
+use crate::commands::pacer::Pacer;
 use crate::failure::CliError;
 use crate::output::{plain, print_note};
 
 pub(super) struct Route {
     pub(super) from: RedisEndpoint,
     pub(super) to: RedisEndpoint,
+    pub(super) pacer: Pacer,
     space: Option<SpaceName>,
 }
 
@@ -47,7 +49,7 @@ impl Route {
         if let Some(token) = options.token.as_ref().filter(|_| to.password.is_empty()) {
             to.password = token.read()?.into_bytes();
         }
-        Ok(Self { from, to, space: options.space })
+        Ok(Self { from, to, pacer: Pacer::new(arguments.pacing), space: options.space })
     }
 
     /// Connects to both servers, and refuses a route from a database to itself.
@@ -70,6 +72,9 @@ impl Route {
             source.peer == target.peer || run.is_some() && run == target_info.field("run_id");
         if is_one_server && self.keeps_numbers() {
             return Err(usage("the source and --to are the same server"));
+        }
+        if target_info.field("tombolo_version").is_none() {
+            self.pacer.turn_off();
         }
         let source_deadlines = DeadlineCommand::probe(&mut source)?;
         Ok(ServerPair { source, target, source_info, target_info, source_deadlines })

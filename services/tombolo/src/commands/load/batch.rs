@@ -11,6 +11,7 @@ use tombolo_files::{FileItem, ItemContent, push_quoted};
 
 use super::dry_run;
 use super::existing::{ExistingItems, SkippedItem};
+use super::pacing::{LoadPacer, request_bytes};
 use super::progress::LoadProgress;
 use super::retry::with_retries;
 use super::revisions::{RevisionWriter, is_revision};
@@ -19,14 +20,12 @@ use crate::cli::TimeToLive;
 use crate::client::{ProblemReply, RestCall, RestTarget};
 use crate::failure::CliError;
 
-/// The length of an entry without its table, key and value, rounded up.
-const ENTRY_OVERHEAD_BYTES: usize = 96;
-
 /// The writer that all threads of a load share.
 #[derive(Debug)]
 pub(super) struct BatchWriter<'a> {
     single: ItemWriter<'a>,
     existing: ExistingItems<'a>,
+    pacer: LoadPacer<'a>,
     progress: &'a LoadProgress,
     takes_batches: AtomicBool,
 }
@@ -35,18 +34,23 @@ impl<'a> BatchWriter<'a> {
     pub(super) fn new(
         single: ItemWriter<'a>,
         existing: ExistingItems<'a>,
+        pacer: LoadPacer<'a>,
         progress: &'a LoadProgress,
     ) -> Self {
         // The regions agree on each global claim alone, so a batch of them would outlast its timeout.
         let are_claims = single.arguments.writing.global || single.mode == WriteMode::CreateBounded;
         let takes_batches = AtomicBool::new(!are_claims);
-        Self { single, existing, progress, takes_batches }
+        Self { single, existing, pacer, progress, takes_batches }
     }
 
     /// Writes `items`, whose keys differ.
     pub(super) fn write(&self, mut items: Vec<FileItem>) {
+        if self.pacer.must_split(&items) {
+            return self.write_halves(items);
+        }
         let revisions: Vec<_> = items.extract_if(.., |item| is_revision(item)).collect();
-        RevisionWriter { single: &self.single, progress: self.progress }.write(&revisions);
+        RevisionWriter { single: &self.single, pacer: &self.pacer, progress: self.progress }
+            .write(&revisions);
         let has_siblings = |item: &mut FileItem| matches!(item.content, ItemContent::Siblings(_));
         items.extract_if(.., has_siblings).for_each(|item| self.write_single(&item));
         if items.len() < 2
@@ -56,17 +60,14 @@ impl<'a> BatchWriter<'a> {
             return items.iter().for_each(|item| self.write_single(item));
         }
         let wait = |pause| self.progress.continues_after(pause);
-        let Err(failure) = with_retries(|| self.attempt(&mut items), wait) else { return };
+        let attempt = || self.pacer.send(request_bytes(&items), || self.attempt(&mut items));
+        let Err(failure) = with_retries(attempt, wait) else { return };
         match &failure {
             CliError::Refused(problem) if problem.is_of_older_release() => {
                 self.takes_batches.store(false, Ordering::Relaxed);
                 self.write(items);
             }
-            CliError::Refused(problem) if problem.is_final() => {
-                let second = items.split_off(items.len() / 2);
-                self.write(items);
-                self.write(second);
-            }
+            CliError::Refused(problem) if problem.is_final() => self.write_halves(items),
             _ => {
                 let mut places = items.iter().map(|item| item.at);
                 places.next().inspect(|first| self.progress.failed(*first, &failure));
@@ -75,12 +76,19 @@ impl<'a> BatchWriter<'a> {
         }
     }
 
+    fn write_halves(&self, mut items: Vec<FileItem>) {
+        let second = items.split_off(items.len() / 2);
+        self.write(items);
+        self.write(second);
+    }
+
     fn write_single(&self, item: &FileItem) {
         if self.progress.is_stopped() {
             return self.progress.count_abandoned(item.at);
         }
-        match with_retries(|| self.single.write(item), |pause| self.progress.continues_after(pause))
-        {
+        let bytes = request_bytes(core::slice::from_ref(item));
+        let attempt = || self.pacer.send(bytes, || self.single.write(item));
+        match with_retries(attempt, |pause| self.progress.continues_after(pause)) {
             Ok(ItemOutcome::Skipped) => self.skip(core::slice::from_ref(item)),
             Ok(outcome) => self.progress.wrote(item, outcome),
             Err(failure) => self.progress.failed(item.at, &failure),
@@ -156,10 +164,8 @@ impl<'a> BatchWriter<'a> {
             WriteMode::CreateCounter => (",\"patch\":{\"increment\":", "}"),
             _ => (",\"put\":", ""),
         };
-        let value = |item: &FileItem| item.content.values()[0].as_str().len();
-        let bytes = items.iter().map(|item| item.key.len() + value(item) + ENTRY_OVERHEAD_BYTES);
         let mut body =
-            String::with_capacity(bytes.sum::<usize>() + items.len() * arguments.table.len());
+            String::with_capacity(request_bytes(items) + items.len() * arguments.table.len());
         body.push_str("{\"writes\":[");
         let mut separator = "";
         items.retain(|item| {

@@ -10,6 +10,7 @@ use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 use tombolo_files::{FileItem, ItemContent};
 
+use super::pacing::{LoadPacer, request_bytes};
 use super::progress::LoadProgress;
 use super::retry::with_retries;
 use super::writer::{ItemOutcome, ItemWriter};
@@ -19,6 +20,7 @@ use crate::failure::CliError;
 
 pub(super) struct RevisionWriter<'a> {
     pub(super) single: &'a ItemWriter<'a>,
+    pub(super) pacer: &'a LoadPacer<'a>,
     pub(super) progress: &'a LoadProgress,
 }
 
@@ -55,7 +57,8 @@ impl RevisionWriter<'_> {
         if self.progress.is_stopped() {
             return items.iter().for_each(|item| self.progress.count_abandoned(item.at));
         }
-        match with_retries(|| self.push(items), |pause| self.progress.continues_after(pause)) {
+        let attempt = || self.pacer.send(request_bytes(items), || self.push(items));
+        match with_retries(attempt, |pause| self.progress.continues_after(pause)) {
             Ok(()) => {}
             Err(CliError::Refused(problem)) if problem.is_final() && !rest.is_empty() => {
                 items.chunks(items.len().div_ceil(2)).for_each(|half| self.write(half));

@@ -20,6 +20,7 @@ pub(super) use self::sender::outcome_of;
 use self::sender::{LineBatch, LineSender};
 use super::JOBS;
 use super::existing::ExistingItems;
+use super::pacing::LoadPacer;
 use super::progress::LoadProgress;
 use crate::cli::{OutputFormat, Put};
 use crate::commands::CommandContext;
@@ -77,8 +78,16 @@ pub(super) fn run(
     let dry_run = arguments.loading.dry_run.then_some(&header.definition);
     let url = &cx.options.url;
     let existing = ExistingItems::new(cx, name, existing.as_ref(), &progress);
-    let sender =
-        LineSender { client: &cx.client, url, arguments, dry_run, existing, progress: &progress };
+    let pacer = LoadPacer::new(cx, arguments, source.bar());
+    let sender = LineSender {
+        client: &cx.client,
+        url,
+        arguments,
+        dry_run,
+        existing,
+        pacer,
+        progress: &progress,
+    };
     let read = thread::scope(|scope| {
         let spawn = |_| {
             let (lane, batches) = sync_channel(0);

@@ -139,3 +139,23 @@ fn a_value_as_deep_as_a_single_write_takes_loads_beside_others() {
     let loaded = CliRun::with_input(a, &["put", "t", "--from", "-"], &file).expect(0);
     assert_eq!(loaded.out, "41 written (41 created, 0 replaced), 0 not written\n");
 }
+
+#[test]
+fn a_region_without_a_backlog_is_asked_for_it_once() {
+    let responses = [
+        mock_response(200, "", MOCK_TABLE),
+        mock_response(201, "", &created().1.to_string()),
+        mock_response(404, "", &problem(404, "no_such_route").to_string()),
+        mock_response(201, "", &created().1.to_string()),
+        mock_response(201, "", &created().1.to_string()),
+    ];
+    let (url, region) = mock_region(responses.into());
+    let value = "x".repeat(600_000);
+    let lines = ["a", "b", "c"].map(|key| json!({"key": key, "value": value}).to_string() + "\n");
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, lines.concat()).unwrap();
+    let file = file.path().to_str().unwrap();
+    CliRun::standalone(&["put", "t", "--from", file, "--session", "s", "--url", &url]).expect(0);
+    let requests: Vec<_> = region.join().unwrap().iter().map(|it| summary(it)).collect();
+    assert_eq!(requests, ["GET t", "PUT a", "GET backlog", "PUT b", "PUT c"]);
+}

@@ -47,10 +47,14 @@ impl CliRun {
         // A command that ignores its input may have exited already.
         child.stdin.take().unwrap().write_all(input.as_bytes()).ok();
         let output = child.wait_with_output().unwrap();
+        // On a busy machine, any long load may say that it waits for a peer.
+        let errors = String::from_utf8(output.stderr).unwrap();
+        let errors =
+            errors.split_inclusive('\n').filter(|line| !line.contains("--no-pacing turns"));
         Self {
             code: output.status.code().unwrap(),
             out: String::from_utf8(output.stdout).unwrap(),
-            errors: String::from_utf8(output.stderr).unwrap(),
+            errors: errors.collect(),
         }
     }
 

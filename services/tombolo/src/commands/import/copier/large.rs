@@ -73,6 +73,7 @@ impl Copier<'_> {
     }
 
     pub(super) fn write_step(&mut self, write: &EncodedTransaction) -> Result<(), Miss> {
+        let _permit = self.admit(write.bytes.len())?;
         self.confirm_source()?;
         self.write(write)
     }

@@ -19,6 +19,7 @@ use crate::commands::import::miss::{Miss, about_key};
 use crate::commands::import::route::{DatabasePair, Route, ServerPair};
 use crate::commands::import::scan::PAGE_KEYS;
 use crate::commands::import::watcher::{SourceKey, SourceWatcher};
+use crate::commands::pacer::Pacer;
 use crate::failure::CliError;
 use crate::output::print_note;
 
@@ -85,7 +86,7 @@ impl FollowSession<'_> {
     fn advance(&mut self, mut pass: KeyPass, turn: Duration) -> Result<Option<KeyPass>, CliError> {
         let began = Instant::now();
         while let Some((pair, names)) = pass.next_page(&mut self.servers)? {
-            self.update(pair, &names)?;
+            self.update(pair, &names, Some(&self.route.pacer))?;
             if began.elapsed() >= turn {
                 return Ok(Some(pass));
             }
@@ -93,19 +94,25 @@ impl FollowSession<'_> {
         Ok(None)
     }
 
+    /// Only a pass is paced. Dirty keys are the application's own writes, and a wait would add to the lag.
     fn copy_dirty_keys(&mut self) -> Result<(), CliError> {
         let dirty = self.watcher.take_dirty();
         for page in dirty.chunk_by(|a, b| a.0 == b.0).flat_map(|keys| keys.chunks(PAGE_KEYS)) {
             let names: Vec<_> = page.iter().map(|(_, name)| name.clone()).collect();
-            self.update(self.route.pair(page[0].0), &names)?;
+            self.update(self.route.pair(page[0].0), &names, None)?;
         }
         Ok(())
     }
 
     /// Copies the keys. It deletes those that are gone or refused, because their old values would look current.
-    fn update(&mut self, pair: DatabasePair, names: &[Bytes]) -> Result<(), CliError> {
+    fn update(
+        &mut self,
+        pair: DatabasePair,
+        names: &[Bytes],
+        pacer: Option<&Pacer>,
+    ) -> Result<(), CliError> {
         let bar = ProgressBar::hidden();
-        let mut copier = Copier::new(&mut self.servers, Some(&mut self.watcher), &bar);
+        let mut copier = Copier::new(&mut self.servers, Some(&mut self.watcher), pacer, &bar);
         copier.copy(pair, names)?;
         let mut written = 0;
         let mut outdated = Vec::new();
@@ -171,7 +178,7 @@ impl FollowSession<'_> {
             }
         }
         let bar = ProgressBar::hidden();
-        let mut copier = Copier::new(&mut self.servers, Some(&mut self.watcher), &bar);
+        let mut copier = Copier::new(&mut self.servers, Some(&mut self.watcher), None, &bar);
         copier.delete_all(&present)?;
         for (name, outcome) in copier.outcomes {
             if let Err(Miss::Refused(error)) = outcome {

@@ -13,6 +13,7 @@ use crate::cli::Put;
 use crate::client::{Address, CliClient, ProblemReply, RestCall, RestTarget};
 use crate::commands::item_row::ListedItem;
 use crate::commands::load::existing::{ExistingItems, SkippedItem};
+use crate::commands::load::pacing::LoadPacer;
 use crate::commands::load::progress::LoadProgress;
 use crate::commands::load::retry::with_retries;
 use crate::commands::load::writer::ItemOutcome;
@@ -35,6 +36,7 @@ pub(super) struct LineSender<'a> {
     /// The table's definition, if the region must only check the lines.
     pub(super) dry_run: Option<&'a Value>,
     pub(super) existing: ExistingItems<'a>,
+    pub(super) pacer: LoadPacer<'a>,
     pub(super) progress: &'a LoadProgress,
 }
 
@@ -114,7 +116,8 @@ impl LineSender<'_> {
         let target = RestTarget::table(table).segment("import").with_all(&writing.parameters());
         let attempt = || {
             let body = format!(r#"{{"dry_run":{},"lines":[{}]}}"#, json!(self.dry_run), batch.text);
-            self.client.send(RestCall::new("POST", self.url, target.clone()).json(body))
+            let call = RestCall::new("POST", self.url, target.clone()).json(body);
+            self.pacer.send(batch.text.len(), || self.client.send(call))
         };
         let reply = with_retries(attempt, |pause| self.progress.continues_after(pause))?;
         let ImportBody { results } = reply.read()?;
