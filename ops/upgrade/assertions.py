@@ -13,12 +13,12 @@ class Failure(Exception):
     pass
 
 
-def until(what: str, check: Callable[[], object]) -> None:
+def until(what: str, check: Callable[[], object], timeout_s: int = TIMEOUT_S) -> None:
     """Polls until `check` returns None. Anything else is what it saw instead."""
-    deadline = time.monotonic() + TIMEOUT_S
+    deadline = time.monotonic() + timeout_s
     while (seen := check()) is not None:
         if time.monotonic() > deadline:
-            raise Failure(f"not within {TIMEOUT_S} s: {what}: {seen}")
+            raise Failure(f"not within {timeout_s} s: {what}: {seen}")
         time.sleep(0.1)
 
 

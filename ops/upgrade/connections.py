@@ -44,8 +44,9 @@ class Connections:
         try:
             connection = idle.pop()
         except IndexError:
+            address = self.site.address(self.region)
             port = self.site.port(self.region, listener)
-            connection = http.client.HTTPSConnection("127.0.0.1", port, timeout=TIMEOUT_S, context=self.site.tls)
+            connection = http.client.HTTPSConnection(address, port, timeout=TIMEOUT_S, context=self.site.tls)
         try:
             connection.request(method, path, sent, all_headers)
             response = connection.getresponse()

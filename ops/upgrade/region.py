@@ -27,7 +27,7 @@ class Region:
 
     def start(self, release: Release) -> None:
         settings = self.site.settings_file(self.name)
-        command = [str(release.binary), "serve", "--end-with-parent", f"--config={settings}"]
+        command = [*self.site.launcher(self.name), str(release.binary), "serve", "--end-with-parent", f"--config={settings}"]
         variables = self.site.region_environment(self.name)
         # The connections to the former process are closed.
         self.connections = Connections(self.name, self.site)

@@ -30,7 +30,7 @@ class Site:
         # Without a database, the regions are on files.
         self.database_url: str | None = None
 
-        members = [f"{name}=127.0.0.1:{self.port(name, REPLICATION)}" for name in NAMES]
+        members = [f"{name}={self.address(name)}:{self.port(name, REPLICATION)}" for name in NAMES]
         command = [str(release.binary), "init", *members, "--cluster=upgrade-check", f"--dir={data}"]
         init = subprocess.run(command, env=clean_environment(), capture_output=True, text=True, check=False, timeout=TIMEOUT_S)
         if init.returncode != 0:
@@ -39,6 +39,13 @@ class Site:
         self.tls = ssl.create_default_context(cafile=self.ca_file)
         # A call that names no other access token sends this one.
         self.token = (data / "admin" / "token").read_text().strip()
+
+    def address(self, region: str) -> str:
+        return "127.0.0.1"
+
+    def launcher(self, region: str) -> list[str]:
+        """Returns the command that runs a program on the region's host. Here all regions share this one."""
+        return []
 
     def port(self, region: str, listener: int) -> int:
         return self.base_port + 10 * NAMES.index(region) + listener
@@ -62,7 +69,7 @@ class Site:
     def command_environment(self, region: str) -> dict[str, str]:
         """Points the command line at a region."""
         variables = clean_environment()
-        variables["TOMBOLO_URL"] = f"https://127.0.0.1:{self.port(region, API)}"
+        variables["TOMBOLO_URL"] = f"https://{self.address(region)}:{self.port(region, API)}"
         variables["TOMBOLO_CA"] = str(self.ca_file)
         variables["TOMBOLO_TOKEN"] = self.token
         return variables
