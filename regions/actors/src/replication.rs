@@ -6,3 +6,4 @@ pub(crate) mod inbound;
 pub(crate) mod listener;
 pub(crate) mod membership_watcher;
 pub(crate) mod outbound;
+mod padding;

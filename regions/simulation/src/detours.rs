@@ -51,13 +51,18 @@ fn heal(cluster: &Cluster) {
     cluster.wait(NOTICE_MS);
 }
 
-fn put(table: &str, key: &str) -> ItemWrite {
+pub(crate) fn put(table: &str, key: &str) -> ItemWrite {
     let key = Key::new(key).unwrap();
     let operation = Operation::Put(1.into());
     ItemWrite { table: table.to_owned(), key, operation, condition: None, ttl: Ttl::Unnamed }
 }
 
-fn write(cluster: &Cluster, at: RegionIndex, entry: ItemWrite, options: &WriteOptions) -> Answer {
+pub(crate) fn write(
+    cluster: &Cluster,
+    at: RegionIndex,
+    entry: ItemWrite,
+    options: &WriteOptions,
+) -> Answer {
     let region = cluster.regions[at].clone();
     let options = *options;
     let task = async move {
@@ -69,7 +74,12 @@ fn write(cluster: &Cluster, at: RegionIndex, entry: ItemWrite, options: &WriteOp
     cluster.run_all([(at, task)]).remove(0)
 }
 
-fn read_strongly(cluster: &Cluster, at: RegionIndex, table: &'static str, key: &str) -> Answer {
+pub(crate) fn read_strongly(
+    cluster: &Cluster,
+    at: RegionIndex,
+    table: &'static str,
+    key: &str,
+) -> Answer {
     let region = cluster.regions[at].clone();
     let key = Key::new(key).unwrap();
     let guarantees = Guarantees { consistency: Some(Consistency::Strong), ..Guarantees::default() };

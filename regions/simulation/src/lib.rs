@@ -60,6 +60,8 @@ mod scheduled_event;
 #[cfg(test)]
 mod sliced_batches;
 #[cfg(test)]
+mod slow_links;
+#[cfg(test)]
 mod slow_loads;
 mod snapshots;
 #[cfg(test)]

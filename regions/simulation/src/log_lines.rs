@@ -14,7 +14,7 @@ use crate::events::{Events, ObservedEvent};
 use crate::network::RegionIndex;
 
 /// The message prefix and the substring of the fields that identify each path.
-const PATH_PATTERNS: [(&str, &str, PathKind); 42] = [
+const PATH_PATTERNS: [(&str, &str, PathKind); 43] = [
     ("joined a large item beside the leader", "", PathKind::JoinedBeside),
     ("the database has all writes", "", PathKind::IncarnationInherited),
     ("the database lacks earlier writes", "", PathKind::RollbackNoticed),
@@ -25,7 +25,8 @@ const PATH_PATTERNS: [(&str, &str, PathKind); 42] = [
     ("an fsync failed before this start", "", PathKind::Renewed),
     ("cannot close the state file cleanly", "", PathKind::LookedThrough),
     ("the link is up", "", PathKind::LinkUp),
-    ("the link is down", "timed out waiting for the peer", PathKind::SilenceEnded),
+    ("the link is down", "timed out waiting for the peer", PathKind::SilenceNoticed),
+    ("the link is down", "MTU", PathKind::PaddingLost),
     ("the link is down", "cannot connect to", PathKind::DialFailed),
     ("the link is down", "no common protocol version", PathKind::ProtocolRefused),
     ("the link is down", "unsupported", PathKind::NewerKindRefused),

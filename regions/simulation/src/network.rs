@@ -1,11 +1,15 @@
-//! The simulated network delays, cuts and corrupts the connections between regions.
+//! The simulated network delays, narrows, cuts and corrupts the connections between regions.
 //!
 //! Like TCP, an open connection delivers in order and without loss. Frames sent into a cut wait until it
 //! heals, or are lost if the connection closes first. Unlike TCP, it sometimes corrupts, duplicates, replays
 //! and reorders frames, as a bad middlebox or an attacker would.
 
+mod bottleneck;
+
 use std::collections::{BTreeMap, BTreeSet};
 
+use self::bottleneck::Bottleneck;
+pub(crate) use self::bottleneck::Narrowing;
 use crate::Random;
 use crate::coverage::{Coverage, FaultKind};
 
@@ -29,7 +33,10 @@ pub(crate) fn site_of(machine: RegionIndex) -> RegionIndex {
 /// An event at the receiving end of a connection.
 #[derive(Clone, Debug)]
 pub(crate) enum NetworkEvent {
-    Frame(Vec<u8>),
+    /// A frame, of which the last `withheld` bytes are still on their way.
+    Frame { bytes: Vec<u8>, withheld: usize },
+    /// More of the last frame.
+    Packet { withheld: usize },
     /// The end of the connection.
     Closed,
 }
@@ -92,6 +99,8 @@ pub(crate) struct Network {
     barred: BTreeSet<(RegionIndex, RegionIndex)>,
     /// The delay multipliers by sender and receiver.
     slow: BTreeMap<(RegionIndex, RegionIndex), u64>,
+    /// The bottlenecks by sender and receiver.
+    bottlenecks: BTreeMap<(RegionIndex, RegionIndex), Bottleneck>,
     waiting: Vec<(RegionIndex, Delivery)>,
     /// Old frames, to be replayed.
     captured: Vec<(RegionIndex, RegionIndex, Vec<u8>)>,
@@ -126,6 +135,7 @@ impl Network {
             cut: BTreeSet::new(),
             barred: BTreeSet::new(),
             slow: BTreeMap::new(),
+            bottlenecks: BTreeMap::new(),
             waiting: Vec::new(),
             captured: Vec::new(),
             frames,
@@ -158,6 +168,46 @@ impl Network {
 
     pub(crate) fn cut(&mut self, from: RegionIndex, to: RegionIndex) {
         self.cut.insert((from, to));
+        self.hold_back_bottleneck(from, to);
+    }
+
+    /// Lets the deliveries in a bottleneck wait for a repair.
+    fn hold_back_bottleneck(&mut self, from: RegionIndex, to: RegionIndex) {
+        let in_transit = self.bottlenecks.get_mut(&(from, to)).map(Bottleneck::drain);
+        self.waiting.extend(in_transit.into_iter().flatten());
+    }
+
+    /// Puts a bottleneck into one direction, or changes it. Packets in transit keep their times.
+    pub(crate) fn narrow(&mut self, from: RegionIndex, to: RegionIndex, narrowing: Narrowing) {
+        let bottleneck = self.bottlenecks.entry((from, to));
+        bottleneck.or_insert_with(|| Bottleneck::new(narrowing)).narrowing = narrowing;
+    }
+
+    /// Returns the time in which a small packet gets from one site to the other, or `None` if it is lost.
+    pub(crate) fn transit_us(
+        &self,
+        now_us: u64,
+        from: RegionIndex,
+        to: RegionIndex,
+    ) -> Option<u64> {
+        let bottleneck = self.bottlenecks.get(&(site_of(from), site_of(to)));
+        if bottleneck.is_some_and(|it| matches!(it.narrowing, Narrowing::Mtu { bytes: 0 })) {
+            return None;
+        }
+        let queue_us = bottleneck.map_or(0, |it| it.queue_us(now_us));
+        (!self.is_cut(from, to)).then(|| self.delay_us(from, to) + queue_us)
+    }
+
+    /// Returns the time at which the next delivery leaves a bottleneck.
+    pub(crate) fn next_narrowed_us(&self) -> Option<u64> {
+        let next = self.bottlenecks.values().filter_map(|it| it.in_transit.next_at());
+        next.filter(|at_us| *at_us < u64::MAX).min()
+    }
+
+    /// Pops a delivery that has left its bottleneck by `now_us`.
+    pub(crate) fn pop_narrowed(&mut self, now_us: u64) -> Option<Delivery> {
+        let due = self.bottlenecks.values_mut().find_map(|it| it.in_transit.pop_due(now_us));
+        due.map(|(_, (_, delivery))| delivery)
     }
 
     pub(crate) fn is_barred(&self, from: RegionIndex, to: RegionIndex) -> bool {
@@ -174,7 +224,7 @@ impl Network {
         self.slow.insert((from, to), times);
     }
 
-    /// Ends a cut, a bar or a slowdown and returns the waiting deliveries.
+    /// Ends a cut, a bar, a slowdown or a bottleneck, and returns the waiting deliveries.
     pub(crate) fn repair(
         &mut self,
         now_us: u64,
@@ -184,6 +234,8 @@ impl Network {
         self.cut.remove(&(from, to));
         self.barred.remove(&(from, to));
         self.slow.remove(&(from, to));
+        self.hold_back_bottleneck(from, to);
+        self.bottlenecks.remove(&(from, to));
         let (due, rest) = core::mem::take(&mut self.waiting)
             .into_iter()
             .partition(|(sender, delivery)| (site_of(*sender), site_of(delivery.to)) == (from, to));
@@ -211,8 +263,11 @@ impl Network {
         }
     }
 
-    /// Returns the arrival time of the last frame in flight.
+    /// Returns the arrival time of the last frame in flight. A bottleneck may hold one for any time.
     pub(crate) fn last_arrival_us(&self) -> u64 {
+        if self.bottlenecks.keys().any(|way| !self.cut.contains(way)) {
+            return u64::MAX;
+        }
         self.connections.values().flat_map(|connection| connection.last_us).max().unwrap_or(0)
     }
 
@@ -285,13 +340,13 @@ impl Network {
         if reordered {
             coverage.fault(FaultKind::FrameReordered);
         }
-        let arrivals = frames.into_iter().map(NetworkEvent::Frame);
+        let arrivals = frames.into_iter().map(|bytes| NetworkEvent::Frame { bytes, withheld: 0 });
         arrivals
             .filter_map(|arrival| self.schedule(now_us, id, from, arrival, reordered, random))
             .collect()
     }
 
-    /// Returns a delivery with its time, or `None` if it waits at a cut.
+    /// Returns a delivery with its time, or `None` if it waits at a cut or in a bottleneck.
     fn schedule(
         &mut self,
         now_us: u64,
@@ -316,6 +371,10 @@ impl Network {
         } else {
             at_us = at_us.max(connection.last_us[direction] + 1);
             connection.last_us[direction] = at_us;
+        }
+        if let Some(bottleneck) = self.bottlenecks.get_mut(&(site_of(from), site_of(to))) {
+            bottleneck.send((now_us, at_us), from, delivery, random);
+            return None;
         }
         Some((at_us, delivery))
     }

@@ -165,6 +165,9 @@ const EXTRA_FAULTS: &[FaultKind] = &[
     FaultKind::HistoryForked,
 ];
 
+/// The bottlenecks of links. A separate generator draws them too.
+const BOTTLENECKS: &[FaultKind] = &[FaultKind::LinkThin, FaultKind::LargePacketsLost];
+
 /// The mixes of releases with which a swarm world begins. A separate generator draws one.
 const FIRST_PROTOCOLS: &[&[u8]] = &[&[5], &[5], &[6], &[5, 6, 7], &[5, 6], &[5, 7], &[6, 7]];
 
@@ -190,7 +193,7 @@ impl WorldPlan {
             regions: 3,
             run_ms: minutes * 60_000,
             settle_ms_max: 300_000,
-            faults: [BASE_FAULTS, EXTRA_FAULTS].concat(),
+            faults: [BASE_FAULTS, EXTRA_FAULTS, BOTTLENECKS].concat(),
             fault_every_ms: 20_000,
             first_protocols: &[5],
             logs_events: false,
@@ -278,6 +281,7 @@ impl WorldPlan {
         let mut extra_random = Random::new(seed ^ 0x1a7e_0f7a);
         plan.faults = BASE_FAULTS.iter().copied().filter(|_| random.one_in(3)).collect();
         plan.faults.extend(EXTRA_FAULTS.iter().filter(|_| extra_random.one_in(3)));
+        plan.draw_bottlenecks();
         plan.first_protocols = Random::new(seed ^ 0x4e1e_0f7a).pick::<&[u8]>(FIRST_PROTOCOLS);
         plan.clock_tick_ms = random.pick([1, 1, 15, 1_000]);
         let mut rate = |often: u64| {
@@ -307,6 +311,11 @@ impl WorldPlan {
         tuning.materialize_us = random.pick([1_000, 20_000, 200_000]);
         tuning.spool_bytes_max = random.pick([512, 64 << 20, 64 << 20]);
         plan
+    }
+
+    fn draw_bottlenecks(&mut self) {
+        let mut random = Random::new(self.seed ^ 0x7411_0f7a);
+        self.faults.extend(BOTTLENECKS.iter().filter(|_| random.one_in(3)));
     }
 
     /// Disables one fault.

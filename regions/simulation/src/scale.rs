@@ -48,7 +48,7 @@ fn measure(count: usize) -> Vec<Figure> {
     });
 
     cluster.set_cuts(|from, to| from % 2 != to % 2);
-    cluster.wait(1_500);
+    cluster.wait(5_000);
     cluster.put(0..count, 1);
     cluster.set_cuts(|_, _| false);
     let mut heal_ms = 0;

@@ -24,6 +24,9 @@ use crate::coverage::{Coverage, FaultKind, PathKind};
 use crate::network::NetworkConditions;
 use crate::plan::WorldPlan;
 
+/// The time after a cut by which its regions have stopped sending into it, in ms.
+const SILENCE: u64 = 5_500;
+
 /// A directed world.
 #[derive(Debug)]
 pub struct Scenario {

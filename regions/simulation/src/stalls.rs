@@ -3,24 +3,18 @@
 //! A stall first lasts under a planted bug that ignores it, which proves that nothing else would move the stream.
 
 use core::time::Duration;
-use std::rc::Rc;
 use std::sync::Arc;
 
-use tokio::time::sleep;
-use tombolo_causality::Session;
-use tombolo_datatypes::{JsonText, Operation};
+use tombolo_region::Region;
 use tombolo_region::planted::{Bug, Planted, plant};
-use tombolo_region::{Client, ClientContext, Region};
-use tombolo_replication::read_router::Hop;
-use tombolo_replication::request::{ItemWrite, Ttl, WriteOptions};
-use tombolo_replication::{Key, Strategy};
+use tombolo_replication::Strategy;
 use tombolo_settings::Settings;
 use tombolo_storage::disk::Disk;
 
+use crate::WorldPlan;
 use crate::disk::SimulatedDisk;
-use crate::network::RegionIndex;
+use crate::network::{Narrowing, RegionIndex};
 use crate::test_cluster::{Cluster, TABLE};
-use crate::{Random, WorldPlan};
 
 const AUTHOR: RegionIndex = 0;
 const RELAY: RegionIndex = 1;
@@ -187,7 +181,7 @@ fn a_change_that_was_held_back_past_a_collection_reaches_all_regions() {
 /// The relay has failed after two minutes, and the author sends no heartbeat while its change crosses the link.
 #[test]
 fn a_change_that_takes_minutes_to_cross_a_slow_link_starts_no_transfer() {
-    const BYTES_PER_SECOND: usize = 2_500;
+    const BYTES_PER_S: u64 = 2_500;
     const SLOW_SECONDS: u64 = 175;
     let mut cluster = start(|at, settings| {
         settings.replication.silence_max = Duration::from_secs(10);
@@ -196,44 +190,22 @@ fn a_change_that_takes_minutes_to_cross_a_slow_link_starts_no_transfer() {
         }
     });
     cluster.set_cuts(|from, to| (from, to) == (RELAY, BEHIND));
-    let wire = Rc::clone(&cluster.wire);
-    cluster.spawn(BEHIND, async move {
-        for _ in 0..SLOW_SECONDS {
-            wire.limit_reads(AUTHOR, BEHIND, Some(BYTES_PER_SECOND));
-            sleep(Duration::from_secs(1)).await;
-        }
-        wire.limit_reads(AUTHOR, BEHIND, None);
-    });
+    let thin =
+        Narrowing::Bandwidth { bytes_per_s: BYTES_PER_S, queue_us_max: 0, is_crowded: false };
+    cluster.narrow(AUTHOR, BEHIND, thin);
     let before = items(&cluster, BEHIND);
-    put_large(&cluster);
+    cluster.put_noise(AUTHOR, 480_000);
     outrun_short_journal(&mut cluster);
-    cluster.set_cuts(|_, _| false);
+    cluster.repair(RELAY, BEHIND);
+    cluster.repair(BEHIND, RELAY);
 
     cluster.wait(STALL_MS);
     assert_eq!(items(&cluster, BEHIND), before, "the link is not slow enough");
     assert!(cluster.regions[BEHIND].metrics().stalls.get() > 0);
     cluster.wait(SLOW_SECONDS * 1_000 - STALL_MS);
+    cluster.repair(AUTHOR, BEHIND);
     assert_converges(&cluster);
     assert_eq!(copies(&cluster, BEHIND), 0);
-}
-
-/// Writes a value that takes 480,000 bytes or more after compression.
-fn put_large(cluster: &Cluster) {
-    let mut random = Random::new(1);
-    let words: Vec<_> = (0..60_000).map(|_| format!("{:016x}", random.next_u64())).collect();
-    let write = ItemWrite {
-        table: TABLE.to_owned(),
-        key: Key::new("large").unwrap(),
-        operation: Operation::Put(JsonText::from_checked(&format!("\"{}\"", words.concat()))),
-        condition: None,
-        ttl: Ttl::Unnamed,
-    };
-    let region = cluster.regions[AUTHOR].clone();
-    cluster.run_all([(AUTHOR, async move {
-        let mut context = ClientContext::new(Hop::First, Session::new());
-        let options = WriteOptions::default();
-        Client::new(&region, &mut context).write(&[write], &options).await.unwrap();
-    })]);
 }
 
 /// The damage is in the open segment, so later writes must not follow it there.

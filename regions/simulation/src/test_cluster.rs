@@ -27,7 +27,7 @@ use tombolo_settings::{LatencyMatrix, Settings};
 use crate::disk::SimulatedDisk;
 use crate::events::ProcessId;
 use crate::machine::{Hardware, Machine};
-use crate::network::{Network, NetworkConditions, RegionIndex};
+use crate::network::{Narrowing, Network, NetworkConditions, RegionIndex};
 use crate::versions::KIND;
 use crate::wire::Wire;
 use crate::world::choose_places;
@@ -271,6 +271,25 @@ impl Cluster {
         self.run_all(puts).into_iter().collect()
     }
 
+    /// Writes a value that takes `bytes` or more after compression.
+    pub(crate) fn put_noise(&self, at: RegionIndex, bytes: usize) {
+        let mut random = Random::new(1);
+        let words: Vec<_> = (0..bytes / 8).map(|_| format!("{:016x}", random.next_u64())).collect();
+        let write = ItemWrite {
+            table: TABLE.to_owned(),
+            key: Key::new("large").unwrap(),
+            operation: Operation::Put(JsonText::from_checked(&format!("\"{}\"", words.concat()))),
+            condition: None,
+            ttl: Ttl::Unnamed,
+        };
+        let region = self.regions[at].clone();
+        self.run_all([(at, async move {
+            let mut context = ClientContext::new(Hop::First, Session::new());
+            let options = WriteOptions::default();
+            Client::new(&region, &mut context).write(&[write], &options).await.unwrap();
+        })]);
+    }
+
     pub(crate) fn links(&self, at: RegionIndex) -> Vec<LinkStatus> {
         let _entered = (self.runtime.enter(), enter(Rc::<Machine>::clone(&self.machines[at])));
         self.regions[at].cluster().links()
@@ -297,6 +316,17 @@ impl Cluster {
                 self.wire.repair(from, to);
             }
         }
+    }
+
+    /// Puts a bottleneck into one direction, until the next [`Self::set_cuts`].
+    pub(crate) fn narrow(&self, from: RegionIndex, to: RegionIndex, narrowing: Narrowing) {
+        self.wire.with(|state| state.network.narrow(from, to, narrowing));
+    }
+
+    /// Ends the faults of one direction.
+    pub(crate) fn repair(&self, from: RegionIndex, to: RegionIndex) {
+        let _entered = self.runtime.enter();
+        self.wire.repair(from, to);
     }
 
     /// Refuses the dials of `from` to `to`, until the next [`Self::set_cuts`].

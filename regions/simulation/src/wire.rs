@@ -1,7 +1,7 @@
 //! The wire gives regions byte streams and carries their frames over the simulated network.
 //!
 //! ```text
-//! region ─ poll_write ─▶ Wire ─▶ Network (delay, cuts, damage) ─▶ ReceiveBuffer ─ poll_read ─▶ region
+//! region ─ poll_write ─▶ Wire ─▶ Network (delay, queues, cuts, damage) ─▶ ReceiveBuffer ─ poll_read ─▶ region
 //! ```
 //!
 //! When a process ends, the wire closes its connections, as a kernel does. After a power cut they just fall
@@ -9,7 +9,7 @@
 
 mod halves;
 
-use core::cell::RefCell;
+use core::cell::{Cell, RefCell};
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -41,6 +41,8 @@ pub(crate) struct Wire {
     state: RefCell<WireState>,
     /// Signals a new earliest delivery.
     scheduled: Notify,
+    /// The time of the earliest delivery, as last signalled.
+    awaited_us: Cell<Option<u64>>,
     mutant: Option<Mutant>,
 }
 
@@ -63,6 +65,17 @@ pub(crate) struct WireState {
     listening: BTreeMap<RegionIndex, mpsc::UnboundedSender<(Connection, SocketAddr)>>,
     /// Regions whose machine has no power.
     powered_off: BTreeSet<RegionIndex>,
+}
+
+impl WireState {
+    fn next_delivery_us(&self) -> Option<u64> {
+        self.in_flight.next_at().into_iter().chain(self.network.next_narrowed_us()).min()
+    }
+
+    fn pop_due(&mut self, now_us: u64) -> Option<Delivery> {
+        let due = self.in_flight.pop_due(now_us).map(|(_, delivery)| delivery);
+        due.or_else(|| self.network.pop_narrowed(now_us))
+    }
 }
 
 impl Wire {
@@ -88,7 +101,7 @@ impl Wire {
         };
         let began = Instant::now();
         let state = RefCell::new(state);
-        Self { began, state, scheduled: Notify::new(), mutant }
+        Self { began, state, scheduled: Notify::new(), awaited_us: Cell::default(), mutant }
     }
 
     /// Returns the time since the world began, in µs.
@@ -110,10 +123,11 @@ impl Wire {
     pub(crate) async fn run(self: Rc<Self>) {
         loop {
             let now_us = self.now_us();
-            while let Some((_, delivery)) = self.with(|state| state.in_flight.pop_due(now_us)) {
+            while let Some(delivery) = self.with(|state| state.pop_due(now_us)) {
                 self.deliver(delivery);
             }
-            let next_us = self.with(|state| state.in_flight.next_at());
+            let next_us = self.with(|state| state.next_delivery_us());
+            self.awaited_us.set(next_us);
             let next = async {
                 match next_us {
                     Some(next_us) => sleep_until(self.at(next_us)).await,
@@ -129,14 +143,13 @@ impl Wire {
     }
 
     pub(crate) fn schedule(&self, deliveries: impl IntoIterator<Item = (u64, Delivery)>) {
-        let is_earlier = self.with(|state| {
-            let before = state.in_flight.next_at();
+        let next_us = self.with(|state| {
             for (at_us, delivery) in deliveries {
                 state.in_flight.schedule(at_us, delivery);
             }
-            state.in_flight.next_at() != before
+            state.next_delivery_us()
         });
-        if is_earlier {
+        if self.awaited_us.replace(next_us) != next_us {
             self.scheduled.notify_one();
         }
     }
@@ -151,7 +164,7 @@ impl Wire {
         });
         let Some(end) = end else {
             // The kernel resets the connection of an ended process, unless it has no power.
-            if matches!(arrival, NetworkEvent::Frame(_))
+            if matches!(arrival, NetworkEvent::Frame { .. })
                 && !self.with(|s| s.powered_off.contains(&to))
             {
                 self.close(connection, to);
@@ -159,7 +172,7 @@ impl Wire {
             return;
         };
         match arrival {
-            NetworkEvent::Frame(frame) => {
+            NetworkEvent::Frame { bytes: frame, withheld } => {
                 let protocols = protocols.unwrap_or(Protocols::SUPPORTED);
                 let (frame, agreed) = versions::translate_incoming(frame, protocols);
                 if self.mutant == Some(Mutant::UnknownPassedOver) && !versions::is_known(&frame) {
@@ -169,7 +182,9 @@ impl Wire {
                     self.with(|state| state.network.set_protocol(connection, agreed));
                 }
                 end.push(frame);
+                end.withhold(withheld);
             }
+            NetworkEvent::Packet { withheld } => end.withhold(withheld),
             NetworkEvent::Closed => end.close(),
         }
     }
@@ -238,14 +253,14 @@ impl Wire {
         let to = self.with(|state| state.names.iter().position(|other| other.as_str() == name));
         Box::pin(async move {
             let to = to.ok_or(io::ErrorKind::NotFound)?;
-            let is_cut = |state: &mut WireState| {
-                state.network.is_cut(from, to) || state.network.is_cut(to, from)
+            let round_trip_us = loop {
+                let now_us = wire.now_us();
+                let transit_us = |from, to| wire.with(|it| it.network.transit_us(now_us, from, to));
+                match transit_us(from, to).zip(transit_us(to, from)) {
+                    Some((there_us, back_us)) => break there_us + back_us,
+                    None => sleep(CONNECT_RETRY).await,
+                }
             };
-            while wire.with(is_cut) {
-                sleep(CONNECT_RETRY).await;
-            }
-            let round_trip_us = wire
-                .with(|state| state.network.delay_us(from, to) + state.network.delay_us(to, from));
             sleep(Duration::from_micros(round_trip_us)).await;
             if wire.with(|state| state.powered_off.contains(&to)) {
                 core::future::pending::<()>().await;
@@ -309,18 +324,6 @@ impl Wire {
                 self.deliver(Delivery { connection, to, arrival: NetworkEvent::Closed });
             }
         }
-    }
-
-    /// Lets `to` read only so many more `bytes` from each of its connections with `from`, or any number.
-    #[cfg(all(test, feature = "planted-bugs"))]
-    pub(crate) fn limit_reads(&self, from: RegionIndex, to: RegionIndex, bytes: Option<usize>) {
-        self.with(|state| {
-            for ((connection, of), end) in &state.endpoints {
-                if *of == to && state.network.other_end(*connection, to) == Some(from) {
-                    end.limit_reads(bytes);
-                }
-            }
-        });
     }
 
     /// Resets a random connection. Returns false if there is none.

@@ -197,6 +197,12 @@ pub enum Frame {
         /// True if the next heartbeats of this connection must not count for the collection horizon.
         is_held: bool,
     },
+    /// Bytes without meaning, since [`Protocols::WITH_PADDING`](crate::Protocols::WITH_PADDING). They test whether
+    /// large packets pass.
+    Padding {
+        /// Their number.
+        bytes: u16,
+    },
 }
 
 /// A message that is never stored and may be lost.

@@ -67,6 +67,9 @@ impl Protocols {
     /// keepalives in a comparison.
     pub const WITH_LARGE_JOINS: u8 = 5;
 
+    /// The first protocol in which a replication connection begins with [padding](crate::Frame::Padding).
+    pub const WITH_PADDING: u8 = 7;
+
     /// Refuses a region that cannot read what `gate` lets into the log.
     pub fn require(region: RegionId, protocol: u8, gate: Gate) -> Result<(), HandshakeRefusal> {
         let needed = gate.protocol();

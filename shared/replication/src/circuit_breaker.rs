@@ -17,8 +17,6 @@ pub use self::requests::{FAILURES_MAX, RequestBreaker};
 /// Bounds of a breaker.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// The silence after which a link counts as failed.
-    pub silence_ms_max: u64,
     /// The wait after the first failure.
     pub backoff_ms_min: u64,
     /// The longest wait. A link that stays up this long counts as healthy.
@@ -101,11 +99,6 @@ impl CircuitBreaker {
         }
     }
 
-    /// Returns the time at which the silence timeout expires.
-    pub fn silence_deadline_ms(&self) -> u64 {
-        self.last_message_ms + self.limits.silence_ms_max
-    }
-
     /// Records a failed attempt or link. `jitter` is any random number.
     ///
     /// The backoff doubles with each failure. The wait is drawn from its upper half, so that peers that lost
@@ -136,8 +129,7 @@ impl CircuitBreaker {
 mod tests {
     use super::*;
 
-    const LIMITS: Limits =
-        Limits { silence_ms_max: 1_000, backoff_ms_min: 100, backoff_ms_max: 1_000 };
+    const LIMITS: Limits = Limits { backoff_ms_min: 100, backoff_ms_max: 1_000 };
 
     #[test]
     fn backoff_doubles_to_its_bound_and_a_message_resets_it() {
@@ -152,7 +144,7 @@ mod tests {
         }
         assert_eq!(waits, [50, 100, 200, 400, 500, 500]);
         breaker.record_message(7);
-        assert_eq!((breaker.state(), breaker.silence_deadline_ms()), (BreakerState::Closed, 1_007));
+        assert_eq!(breaker.state(), BreakerState::Closed);
         breaker.failed(10, 0);
         assert_eq!(breaker.attempt_at_ms(), Some(60));
     }

@@ -1,13 +1,14 @@
-//! The skew estimator measures how far a peer's wall clock is ahead of this region's.
+//! The skew estimator finds the interval in which a peer's wall clock lies.
 //!
-//! It follows NTP (RFC 5905, sections 8 and 10). The peer reads its clock in the middle of a round trip. The
-//! shortest of the last eight round trips gives the estimate, because extra delay is usually asymmetric. The
-//! error is at most half of that round trip. Only reporting and expiry use the estimate: a wrong clock never
-//! blocks writes.
+//! The peer reads its clock at some moment of a round trip, and nobody knows which. If a queue delays the answer by 4 s,
+//! the middle is 2 s off. So a sample is an interval as wide as its round trip, and the estimate is the intersection of
+//! the samples (Marzullo, 1984). Only reporting and expiry use it: a wrong clock never blocks writes.
 
-use std::collections::VecDeque;
+mod vote;
 
 use tombolo_causality::RegionId;
+
+pub use self::vote::{ClockVote, WrongClock};
 
 /// One round trip that sampled the peer's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,54 +17,83 @@ pub struct RoundTrip {
     pub rtt_us: u64,
     /// The peer's wall clock when it answered, in µs since 1970.
     pub peer_wall_us: u64,
-    /// This region's wall clock when the answer arrived, in µs since 1970.
-    pub wall_us: u64,
     /// The arrival time on the monotonic clock, in µs.
     pub now_us: u64,
 }
 
+/// The bounds of a clock's reading, in ms since 1970.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClockInterval {
+    /// The clock has reached this time.
+    pub earliest_ms: u64,
+    /// The clock has not passed this time.
+    pub latest_ms: u64,
+}
+
+impl ClockInterval {
+    fn middle_ms(self) -> u64 {
+        self.earliest_ms.midpoint(self.latest_ms)
+    }
+
+    /// Returns the least difference that the two clocks can have.
+    fn gap_ms(self, other: Self) -> u64 {
+        self.earliest_ms.max(other.earliest_ms).saturating_sub(self.latest_ms.min(other.latest_ms))
+    }
+}
+
+/// Two clocks may drift apart by one part in this many. That is NTP's limit of 500 ppm.
+const DRIFT_ONE_IN: u64 = 2_000;
+
 /// The skew estimator for one peer.
 #[derive(Debug, Default)]
-pub struct ClockSkew {
-    /// Round trip and skew, in µs, the oldest first.
-    samples: VecDeque<(u64, i64)>,
-    /// The peer's wall time and the local monotonic time at the last sample, in µs.
-    last: Option<(u64, u64)>,
-}
+pub struct ClockSkew(Option<ClockBounds>);
 
-/// The size of NTP's clock filter. The estimate follows a clock step within this many heartbeats.
-const SAMPLES: usize = 8;
+/// The bounds of the peer's wall clock at the local monotonic time `at_us`.
+#[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_field_names, reason = "each name ends in its unit")]
+struct ClockBounds {
+    earliest_us: u64,
+    latest_us: u64,
+    at_us: u64,
+}
 
 impl ClockSkew {
-    /// Records a sample.
-    pub fn record(&mut self, RoundTrip { rtt_us, peer_wall_us, wall_us, now_us }: RoundTrip) {
-        self.last = Some((peer_wall_us.saturating_add(rtt_us / 2), now_us));
-        let peer_now_us = i128::from(peer_wall_us) + i128::from(rtt_us / 2);
-        let skew_us = peer_now_us - i128::from(wall_us);
-        // A peer may claim any time, so saturate on overflow.
-        let furthest = if skew_us < 0 { i64::MIN } else { i64::MAX };
-        if self.samples.len() == SAMPLES {
-            self.samples.pop_front();
-        }
-        self.samples.push_back((rtt_us, i64::try_from(skew_us).unwrap_or(furthest)));
+    /// Records a sample. One that contradicts the estimate replaces it, because the peer's clock has been set.
+    pub fn record(&mut self, RoundTrip { rtt_us, peer_wall_us, now_us }: RoundTrip) {
+        let latest_us = peer_wall_us.saturating_add(rtt_us);
+        let sample = ClockBounds { earliest_us: peer_wall_us, latest_us, at_us: now_us };
+        self.0 = self.0.and_then(|known| known.narrowed_by(sample)).or(Some(sample));
     }
 
-    /// Estimates the peer's wall time at the monotonic time `now_us`, in ms since 1970. The local wall clock
-    /// does not affect the result.
-    pub fn peer_ms(&self, now_us: u64) -> Option<u64> {
-        let (wall_us, sampled_us) = self.last?;
-        Some(wall_us.saturating_add(now_us.saturating_sub(sampled_us)) / 1_000)
-    }
-
-    /// Returns the peer's wall time minus this region's, in ms, or `None` before the first sample.
-    pub fn ms(&self) -> Option<i64> {
-        // Reverse the samples so that the latest wins a tie.
-        let shortest = self.samples.iter().rev().min_by_key(|(rtt_us, _)| *rtt_us);
-        shortest.map(|(_, skew_us)| skew_us / 1_000)
+    /// Returns the peer's wall clock at the monotonic time `now_us`, or `None` before the first sample. The local wall
+    /// clock does not affect the result.
+    pub fn peer_clock(&self, now_us: u64) -> Option<ClockInterval> {
+        let known = self.0?;
+        let passed_us = now_us.saturating_sub(known.at_us);
+        Some(ClockInterval {
+            earliest_ms: known.earliest_us.saturating_add(passed_us) / 1_000,
+            latest_ms: known.latest_us.saturating_add(passed_us) / 1_000,
+        })
     }
 }
 
-/// The clocks of several regions at one moment. Two correct clocks outvote a wrong one.
+impl ClockBounds {
+    /// Returns the intersection with a later `sample`, unless it is empty.
+    fn narrowed_by(self, sample: Self) -> Option<Self> {
+        let passed_us = sample.at_us.saturating_sub(self.at_us);
+        let drift_us = passed_us / DRIFT_ONE_IN;
+        let earliest_us = self.earliest_us.saturating_add(passed_us - drift_us);
+        let latest_us = self.latest_us.saturating_add(passed_us).saturating_add(drift_us);
+        let narrowed = Self {
+            earliest_us: earliest_us.max(sample.earliest_us),
+            latest_us: latest_us.min(sample.latest_us),
+            at_us: sample.at_us,
+        };
+        (narrowed.earliest_us <= narrowed.latest_us).then_some(narrowed)
+    }
+}
+
+/// The times that the clocks of several regions had reached at one moment. Two correct clocks outvote a wrong one.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Clocks {
     /// In ms since 1970, ascending by region.
@@ -102,21 +132,6 @@ impl Clocks {
         if passed.len() < 2 && !self.is_alone { None } else { lower_median(passed) }
     }
 
-    /// Returns the reading of `own`, or the median if a majority of clocks disputes it by more than
-    /// `skew_ms_max`.
-    pub fn undisputed_ms(&self, own: RegionId, skew_ms_max: u64) -> u64 {
-        let readings = || self.readings.iter().map(|(_, reading_ms)| *reading_ms);
-        let has_majority = |clock_ms: &u64| {
-            2 * readings().filter(|it| it.abs_diff(*clock_ms) <= skew_ms_max).count()
-                > self.readings.len()
-        };
-        let own_ms = self.readings.iter().find(|(region, _)| *region == own).map_or(0, |it| it.1);
-        if has_majority(&own_ms) {
-            return own_ms;
-        }
-        self.reached_ms().filter(has_majority).unwrap_or(own_ms)
-    }
-
     /// Returns the time that a majority of clocks has reached, in ms since 1970. Returns `None` if the region
     /// has peers but knows only its own clock.
     pub fn reached_ms(&self) -> Option<u64> {
@@ -130,36 +145,6 @@ impl Clocks {
 fn lower_median(mut values: Vec<u64>) -> Option<u64> {
     values.sort_unstable();
     values.get(values.len().saturating_sub(1) / 2).copied()
-}
-
-/// The clock at fault when the skew to a peer exceeds the limit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WrongClock {
-    /// This region's: most others agree with the peer.
-    Own,
-    /// The peer's: most others agree with this region.
-    Peer,
-    /// Either clock: no majority decides.
-    Either,
-}
-
-impl WrongClock {
-    /// Judges a peer that is ahead by `skew_ms`. `all_ms` lists the known skews of all peers, including this
-    /// one. Returns `None` if the skew is within `skew_ms_max`.
-    pub fn find(skew_ms: i64, all_ms: &[i64], skew_ms_max: u64) -> Option<Self> {
-        let agree = |one: i64, other: i64| one.abs_diff(other) <= skew_ms_max;
-        if agree(skew_ms, 0) {
-            return None;
-        }
-        let clocks = || all_ms.iter().copied().chain([0]);
-        let has_majority =
-            |clock| 2 * clocks().filter(|other| agree(clock, *other)).count() > clocks().count();
-        Some(match (has_majority(0), has_majority(skew_ms)) {
-            (true, false) => Self::Peer,
-            (false, true) => Self::Own,
-            _ => Self::Either,
-        })
-    }
 }
 
 #[cfg(test)]
@@ -189,33 +174,26 @@ mod tests {
         assert_eq!(Clocks { is_alone: true, ..clocks(&[900]) }.reached_ms(), Some(900));
     }
 
-    #[test]
-    fn the_clock_that_most_disagree_with_is_wrong() {
-        let find = |skew_ms, others: &[i64]| {
-            let skews: Vec<_> = others.iter().copied().chain([skew_ms]).collect();
-            WrongClock::find(skew_ms, &skews, 1_000)
-        };
-        assert_eq!(find(1_000, &[]), None);
-        assert_eq!(find(-1_001, &[]), Some(WrongClock::Either));
-        assert_eq!(find(5_000, &[3]), Some(WrongClock::Peer));
-        assert_eq!(find(5_000, &[4_900]), Some(WrongClock::Own));
-        assert_eq!(find(5_000, &[-5_000]), Some(WrongClock::Either));
-        assert_eq!(find(i64::MIN, &[i64::MAX, 0]), Some(WrongClock::Either));
-        assert_eq!(find(i64::MIN, &[i64::MAX, 0, 0]), Some(WrongClock::Peer));
-    }
+    const NOW_MS: u64 = 1_764_000_000_000;
 
-    const NOW_US: u64 = 1_764_000_000_000_000;
-
-    /// Returns the estimate after round trips of (outbound delay, return delay, true skew), in ms.
-    fn estimated(trips: &[(u64, u64, i64)]) -> Option<i64> {
+    /// Samples a clock once a second, by round trips of (outbound delay, return delay, true skew) in ms. Returns the
+    /// least and the greatest skew that remain possible.
+    fn estimated(trips: &[(u64, u64, i64)]) -> Option<(i64, i64)> {
         let mut skew = ClockSkew::default();
+        let mut now_ms = 0;
         for (there_ms, back_ms, skew_ms) in trips {
+            now_ms += 1_000;
+            let peer_ms = (NOW_MS + now_ms - back_ms).saturating_add_signed(*skew_ms);
             let rtt_us = (there_ms + back_ms) * 1_000;
-            let back_us = back_ms * 1_000;
-            let peer_wall_us = (NOW_US - back_us).saturating_add_signed(skew_ms * 1_000);
-            skew.record(RoundTrip { rtt_us, peer_wall_us, wall_us: NOW_US, now_us: 0 });
+            skew.record(RoundTrip {
+                rtt_us,
+                peer_wall_us: peer_ms * 1_000,
+                now_us: now_ms * 1_000,
+            });
         }
-        skew.ms()
+        let clock = skew.peer_clock((now_ms + 500) * 1_000)?;
+        let ahead_ms = |ms: u64| ms.checked_signed_diff(NOW_MS + now_ms + 500).unwrap();
+        Some((ahead_ms(clock.earliest_ms), ahead_ms(clock.latest_ms)))
     }
 
     #[test]
@@ -224,50 +202,32 @@ mod tests {
     }
 
     #[test]
-    fn symmetric_delays_give_an_exact_estimate() {
-        assert_eq!(estimated(&[(40, 40, 0)]), Some(0));
-        assert_eq!(estimated(&[(40, 40, 1_500)]), Some(1_500));
-        assert_eq!(estimated(&[(40, 40, -1_500)]), Some(-1_500));
+    fn a_sample_is_as_wide_as_its_round_trip_and_contains_the_truth() {
+        assert_eq!(estimated(&[(40, 40, 1_500)]), Some((1_460, 1_540)));
+        assert_eq!(estimated(&[(10, 90, 500)]), Some((410, 510)));
+        assert_eq!(estimated(&[(4_000, 10, -500)]), Some((-510, 3_500)));
     }
 
     #[test]
-    fn the_error_is_half_of_the_delay_asymmetry() {
-        assert_eq!(estimated(&[(10, 90, 500)]), Some(460));
-        assert_eq!(estimated(&[(90, 10, 500)]), Some(540));
+    fn a_queue_widens_the_estimate_only_by_the_possible_drift() {
+        let mut trips = vec![(40, 40, 7)];
+        trips.extend([(40, 4_000, 7); 100]);
+        assert_eq!(estimated(&trips), Some((-83, 47)));
     }
 
     #[test]
-    fn the_latest_shortest_round_trip_wins() {
-        assert_eq!(estimated(&[(300, 40, 7), (40, 40, 7), (40, 900, 7)]), Some(7));
-        assert_eq!(estimated(&[(40, 40, 7), (40, 40, 9)]), Some(9));
+    fn the_estimate_follows_a_clock_step_at_once() {
+        assert_eq!(estimated(&[(1, 1, 0), (50, 50, 3_000)]), Some((2_950, 3_050)));
     }
 
     #[test]
-    fn the_estimate_follows_a_clock_step_after_eight_samples() {
-        let mut trips = vec![(1, 1, 0)];
-        trips.extend([(50, 50, 3_000); SAMPLES - 1]);
-        assert_eq!(estimated(&trips), Some(0));
-        trips.push((50, 50, 3_000));
-        assert_eq!(estimated(&trips), Some(3_000));
-    }
-
-    #[test]
-    fn a_local_clock_step_does_not_move_the_peer_time() {
+    fn an_extreme_sample_saturates() {
         let mut skew = ClockSkew::default();
-        assert_eq!(skew.peer_ms(0), None);
-        for wall_us in [NOW_US, 0] {
-            skew.record(RoundTrip { rtt_us: 80_000, peer_wall_us: NOW_US, wall_us, now_us: 500 });
-            assert_eq!(skew.peer_ms(1_000_500), Some(NOW_US / 1_000 + 1_040));
+        for now_us in [0, u64::MAX] {
+            skew.record(RoundTrip { rtt_us: u64::MAX, peer_wall_us: u64::MAX, now_us });
         }
-    }
-
-    #[test]
-    fn extreme_skew_saturates() {
-        let mut skew = ClockSkew::default();
-        let trip = RoundTrip { rtt_us: u64::MAX, peer_wall_us: u64::MAX, wall_us: 0, now_us: 0 };
-        skew.record(trip);
-        assert_eq!(skew.ms(), Some(i64::MAX / 1_000));
-        skew.record(RoundTrip { rtt_us: 0, peer_wall_us: 0, wall_us: u64::MAX, now_us: 0 });
-        assert_eq!(skew.ms(), Some(i64::MIN / 1_000));
+        let last_ms = u64::MAX / 1_000;
+        let expected = ClockInterval { earliest_ms: last_ms, latest_ms: last_ms };
+        assert_eq!(skew.peer_clock(u64::MAX), Some(expected));
     }
 }

@@ -3,6 +3,10 @@
 //! Each heartbeat wakes two regions, and their number grows with the square of the regions. So an idle link beats less
 //! often, and a heartbeat passes on only a few vectors, in turn. Both rules are the sender's alone and change no format.
 
+mod window;
+
+pub use self::window::HeartbeatWindow;
+
 /// The vectors that a heartbeat passes on at the full rate.
 const RELAYED_VECTORS: usize = 3;
 

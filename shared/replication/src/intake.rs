@@ -94,7 +94,7 @@ pub enum Input {
         /// The streams.
         streams: Streams,
     },
-    /// The link with `peer` was lost: requests made there will not be answered.
+    /// The link with `peer` was lost or has fallen silent: requests made there may never be answered.
     Disconnected {
         /// The disconnected peer.
         peer: RegionId,

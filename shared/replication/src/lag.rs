@@ -2,7 +2,8 @@
 //!
 //! Each heartbeat carries a watermark of the peer's writes. The lag is the age of the newest watermark that
 //! is fully visible here. It never compares two regions' clocks: a heartbeat is dated by its local arrival,
-//! minus half a round trip. Changes that a peer has lost stop counting once its watermark omits them.
+//! minus half a round trip, or minus its [delay](HeartbeatDelay) if that is longer. Changes that a peer has lost stop
+//! counting once its watermark omits them.
 //!
 //! For a strict upper bound, a second tracker uses the responses to local heartbeats, dated by when each
 //! heartbeat was sent.
@@ -69,11 +70,43 @@ impl Lag {
     }
 }
 
+/// The time by which an outage or a backlog has held up the heartbeats of one connection.
+///
+/// Heartbeats that were sent 100 ms apart and arrive 20 s apart show a delay of almost 20 s. It fades by a tenth of the
+/// sender's time, so a monotonic clock that has drifted or stood still leaves no lasting error.
+#[derive(Debug, Default)]
+pub struct HeartbeatDelay {
+    /// The last heartbeat's send time on the peer's monotonic clock, and its arrival on the local one, in ms.
+    last: Option<(u64, u64)>,
+    delay_ms: u64,
+}
+
+impl HeartbeatDelay {
+    /// Records a heartbeat, and returns its delay in ms.
+    pub fn record(&mut self, now_ms: u64, sent_ms: u64) -> u64 {
+        if let Some((last_sent_ms, last_arrived_ms)) = self.last {
+            let sent_apart_ms = sent_ms.saturating_sub(last_sent_ms);
+            let regained_ms = sent_apart_ms.saturating_add(sent_apart_ms / 10);
+            self.delay_ms =
+                (self.delay_ms + (now_ms - last_arrived_ms)).saturating_sub(regained_ms);
+        }
+        self.last = Some((sent_ms, now_ms));
+        self.delay_ms
+    }
+}
+
 #[cfg(test)]
 mod tests {
-
     use super::*;
     use crate::fixtures::upto;
+
+    #[test]
+    fn heartbeats_that_an_outage_has_held_up_keep_their_age() {
+        let mut delay = HeartbeatDelay::default();
+        let heartbeats = [(0, 0), (100, 100), (20_100, 200), (20_100, 300), (20_250, 20_250)];
+        let delays = heartbeats.map(|(now_ms, sent_ms)| delay.record(now_ms, 7_000 + sent_ms));
+        assert_eq!(delays, [0, 0, 19_890, 19_780, 0]);
+    }
 
     #[test]
     fn caught_up_lag_is_the_age_of_the_last_heartbeat() {

@@ -62,6 +62,7 @@ mod table;
 pub mod tentative;
 pub mod text_compaction;
 mod timeline;
+pub mod timeouts;
 
 pub use catalog::{Catalog, ClaimTerm};
 pub use chain::{HashStep, RunningHash, StreamPosition, Streams};

@@ -14,6 +14,7 @@ mod handover;
 mod moves;
 mod obstacles;
 mod outage;
+mod path_check;
 mod redundancy;
 mod retries;
 mod steps;

@@ -65,7 +65,12 @@ impl HorizonProposer {
                 tracing::warn!(error, "cannot read the deadlines; expired items keep their space");
                 None
             })?;
-        self.catalog_order.links.clocks().reached_ms().filter(|now_ms| earliest <= *now_ms)
+        self.catalog_order
+            .links
+            .clocks()
+            .reached()
+            .reached_ms()
+            .filter(|now_ms| earliest <= *now_ms)
     }
 
     /// Returns the horizon to propose, if this region is the sequencer and is ready.

@@ -68,7 +68,7 @@ impl ExpiryTask {
             }
             every = self.interval(&catalogs.borrow());
             due = Instant::now() + every;
-            let clocks = self.links.clocks();
+            let clocks = self.links.clocks().reached();
             if clocks.reached_ms().is_some() {
                 self.mark(&mut timeline, &clocks);
             }

@@ -1,12 +1,12 @@
 //! The frame reader and writer carry frames over a TCP connection.
 //!
-//! Silence is measured in bytes, not frames, because a large frame on a slow link can outlast the timeout. A
-//! partial frame must still make progress: otherwise a damaged length would swallow all later frames while
-//! heartbeats keep the connection up.
+//! Silence is measured in bytes, not frames, because a large frame on a slow link can outlast any timeout. A
+//! partial frame must still make progress: otherwise a peer that trickles bytes would hold its buffer for ever.
 //!
 //! A frame that holds whole items may travel in [`parts`]. Callers see only the whole.
 
 mod parts;
+mod silence;
 
 use core::cell::Cell;
 use core::num::NonZeroUsize;
@@ -21,9 +21,13 @@ use tombolo_protocol::{
     DecodeError, EncodeError, FRAME_HEADER_BYTES, Frame, FrameError, FrameHeader, HandshakeRefusal,
     Protocols, RefusalCode, ReleaseTooOld, decode_frame, encode_frame,
 };
+use tombolo_replication::timeouts::PROGRESS_BYTES;
 use tombolo_storage::Lease;
+use tombolo_tls::HandshakeError;
 
 pub(crate) use self::parts::ITEM_BYTES_MAX;
+use self::silence::SilenceReporter;
+pub(crate) use self::silence::{Silence, silence_changed, stall_max};
 use crate::host::Task;
 use crate::peers::endpoint::DialError;
 
@@ -33,11 +37,12 @@ const OVERHEAD_BYTES: usize = 1 << 10;
 /// The most buffer space reserved ahead of arriving bytes.
 const RESERVE_BYTES_MAX: usize = 64 << 10;
 
-/// The minimum progress of a partial frame per silence timeout. Heartbeats alone stay below it.
-pub(crate) const PROGRESS_BYTES: usize = 16 << 10;
-
 /// The frame size limit during the handshake. A hello or a welcome holds up to two vectors.
 pub(crate) const HELLO_BYTES_MAX: usize = 128 << 10;
+
+/// The reason of a link whose padding does not arrive. The findings look for the word `MTU`.
+pub(crate) const LARGE_PACKETS_LOST: &str =
+    "small packets pass, but large ones do not arrive in time; the path's MTU may be too small";
 
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -56,6 +61,8 @@ pub(crate) enum ConnectionError {
     Encode(#[from] EncodeError),
     #[error("timed out waiting for the peer")]
     Silent,
+    #[error("{LARGE_PACKETS_LOST}")]
+    LargePacketsLost,
     #[error("refused by peer: {detail}")]
     Refused { code: RefusalCode, detail: String },
     #[error("refused by this region: {detail}")]
@@ -78,7 +85,22 @@ impl ConnectionError {
         match self {
             Self::Dial(error) => error.is_timeout(),
             Self::Handshake(error) => error.is_silence(),
-            error => matches!(error, Self::Silent),
+            error => matches!(error, Self::Silent | Self::LargePacketsLost),
+        }
+    }
+
+    /// Returns true if the peer's machine has accepted a connection, but its handshake timed out.
+    pub(crate) fn is_handshake_timeout(&self) -> bool {
+        self.is_silence()
+            && !matches!(self, Self::Dial(DialError::Resolve { .. } | DialError::Connect { .. }))
+    }
+
+    /// Returns true if a slow path alone can explain a failed dial: one of the two ends has given it up.
+    pub(crate) fn may_be_slowness(&self) -> bool {
+        match self {
+            Self::Handshake(error) => error.may_be_slowness(),
+            Self::Closed | Self::Dial(DialError::Tls(HandshakeError::Closed)) => true,
+            error => error.is_silence(),
         }
     }
 
@@ -119,11 +141,18 @@ pub(crate) struct FrameReader {
     payload: Vec<u8>,
     bytes_read: Rc<Cell<u64>>,
     accepts_parts: bool,
+    silence: Option<SilenceReporter>,
 }
 
 impl FrameReader {
     pub(crate) fn new(half: Box<dyn AsyncRead + Unpin>) -> Self {
-        Self { half, payload: Vec::new(), bytes_read: Rc::default(), accepts_parts: false }
+        Self {
+            half,
+            payload: Vec::new(),
+            bytes_read: Rc::default(),
+            accepts_parts: false,
+            silence: None,
+        }
     }
 
     /// Reads a frame of at most `content_bytes_max` plus overhead, or one in parts of that size. Fails if it
@@ -193,7 +222,12 @@ impl FrameReader {
             let missing = bytes - self.payload.len();
             self.payload.reserve(missing.min(RESERVE_BYTES_MAX));
             let mut half = (&mut self.half).take(missing as u64);
-            match half.read_buf(&mut self.payload).await? {
+            let read = half.read_buf(&mut self.payload);
+            let read = match &self.silence {
+                Some(silence) => silence.observe(read).await,
+                None => read.await,
+            };
+            match read? {
                 0 => return Err(ConnectionError::Closed),
                 read => self.bytes_read.set(self.bytes_read.get() + read as u64),
             }
@@ -336,7 +370,6 @@ mod tests {
         assert_eq!(read.ok(), Some(frame));
     }
 
-    /// A damaged length would otherwise swallow all that follows.
     #[tokio::test(start_paused = true)]
     async fn a_trickling_frame_ends_the_connection() {
         let (near, mut far) = tokio::io::duplex(1 << 20);
@@ -350,12 +383,12 @@ mod tests {
                 sleep(Duration::from_millis(100)).await;
             }
         };
-        let silence_max = Duration::from_secs(1);
         tokio::select! {
-            read = reader.read(1 << 20, silence_max) => {
+            read = reader.read(1 << 20, stall_max(Duration::from_secs(1))) => {
                 assert!(matches!(read, Err(ConnectionError::Silent)), "{read:?}");
             }
             () = drip => {}
         }
+        assert!(reader.payload.capacity() <= 4 * RESERVE_BYTES_MAX);
     }
 }

@@ -157,6 +157,17 @@ impl PeerEndpoint {
         Ok((transport::encrypted(secured, HandshakeSide::Listener, tls, reloads), attempt))
     }
 
+    /// Opens a TCP connection within `wait`, and closes it. That shows whether packets reach the peer's machine.
+    pub(crate) async fn reach(&self, wait: Duration) -> Result<(), DialError> {
+        let deadline = Instant::now() + wait;
+        if let Some(host) = host::with_simulated(Rc::clone) {
+            let connect = |name| host.connect(name, self.port);
+            return race(&[&*self.host], deadline, connect).await.map(drop);
+        }
+        let addresses = self.state.borrow().addresses.clone();
+        race(&addresses, deadline, TcpStream::connect).await.map(drop)
+    }
+
     /// Begins a dial that may take `wait`, after any first look-up.
     pub(super) async fn attempt(&self, wait: Duration) -> Result<DialAttempt<'_>, DialError> {
         self.resolve(wait).await?;

@@ -8,6 +8,7 @@ mod cadence;
 mod clocks;
 mod forwarder;
 mod health;
+mod inbound;
 mod pauses;
 mod progress;
 mod replication_handle;
@@ -33,7 +34,7 @@ pub(crate) use self::forwarder::{ForwardJob, Forwarder, PROBES_IN_FLIGHT_MAX, Re
 use self::health::LinkHealth;
 use self::progress::LinkProgress;
 pub(crate) use self::replication_handle::{
-    PauseChanged, PeerConnected, Reconnect, ReplicationHandle,
+    PauseChanged, PeerConnected, PeerRestarted, Reconnect, ReplicationHandle,
 };
 pub use self::status::{LinkState, LinkStatus};
 use crate::host::watch;
@@ -77,6 +78,8 @@ pub(crate) struct Link {
     /// The queue of forwarded requests, once the region is open.
     forwarder: OnceLock<Forwarder>,
     acknowledged: watch::Sender<u64>,
+    inbound_silences: watch::Sender<u64>,
+    padded_connections: watch::Sender<u64>,
     forward_connections: watch::Sender<u64>,
     verify_connections: watch::Sender<u64>,
     transfer_connections: watch::Sender<u64>,
@@ -169,6 +172,8 @@ impl Links {
             replication: OnceLock::new(),
             forwarder: OnceLock::new(),
             acknowledged: self.acknowledged.clone(),
+            inbound_silences: watch::Sender::new(0),
+            padded_connections: watch::Sender::new(0),
             forward_connections: watch::Sender::new(0),
             verify_connections: watch::Sender::new(0),
             transfer_connections: watch::Sender::new(0),
@@ -230,6 +235,7 @@ impl Links {
             if let Some(link) = self.get(&replica.region)
                 && link.record_relayed_vector(*replica, vector)
             {
+                link.close_silent_inbound_of_other(*replica);
                 self.reset_announcements();
             }
         }
@@ -356,6 +362,11 @@ impl LinkMode {
 
 /// A peer has one connection for each purpose. A new one replaces the one before.
 impl Link {
+    /// Counts a replication connection that waits for its padding.
+    pub(crate) fn replace_padded_connection(&self) -> watch::Receiver<u64> {
+        replace(&self.padded_connections)
+    }
+
     pub(crate) fn replace_forward_connection(&self) -> watch::Receiver<u64> {
         replace(&self.forward_connections)
     }

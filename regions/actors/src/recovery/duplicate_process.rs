@@ -48,7 +48,7 @@ fn poll(link: &Link, started_ms: u64, within_ms: u64) -> Option<bool> {
 
 #[cfg(test)]
 mod tests {
-    use tombolo_causality::RegionId;
+    use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 
     use super::*;
     use crate::peers::links::Links;
@@ -58,7 +58,7 @@ mod tests {
     fn queued_frames_do_not_prove_that_a_peer_runs() {
         let [own, peer] = ["a", "b"].map(|name| RegionId::new(name).unwrap());
         let link = Links::plain(own).add(peer, ("b".to_owned(), 1), None, false);
-        let _connection = link.open_outbox();
+        let _connection = link.open_outbox(ReplicaId::new(peer, Incarnation(1)));
         let started_ms = monotonic_ms();
         link.health().last_heard_ms = Some(started_ms + 1);
         assert_eq!(poll(&link, started_ms, u64::MAX), None);

@@ -1,21 +1,22 @@
 //! A replication actor maintains the outbound connection to one peer.
 //!
-//! Its circuit breaker schedules the attempts. A pause closes the connection at once and survives a restart.
-//! If the peer has paused the link, the actor retries periodically. The actor stops when the peer is removed.
+//! Its circuit breaker schedules the attempts. A silence opens the breaker and leaves the connection open. A pause
+//! closes it at once and survives a restart. If the peer has paused the link, the actor retries periodically. The actor
+//! stops when the peer is removed.
 
 use std::sync::Arc;
 
 use actix::prelude::*;
 use tombolo_protocol::RefusalCode;
-use tombolo_replication::circuit_breaker::{BreakerFault, Cause, CircuitBreaker};
+use tombolo_replication::circuit_breaker::{BreakerFault, BreakerState, Cause, CircuitBreaker};
 use tombolo_replication::shipper::Limits;
 use tombolo_storage::journal::JournalReader;
 
 use crate::error::Impairment;
 use crate::host::clock::{monotonic_ms, random};
 use crate::peers::connection::ConnectionError;
-use crate::peers::links::{PauseChanged, PeerConnected, Reconnect};
-use crate::replication::outbound::OutboundConnection;
+use crate::peers::links::{PauseChanged, PeerConnected, PeerRestarted, Reconnect};
+use crate::replication::outbound::{LinkEvent, OutboundConnection};
 use crate::status::membership_status::MembershipStatus;
 
 #[derive(Debug)]
@@ -26,7 +27,7 @@ pub(crate) struct ReplicationActor {
     journal: JournalReader,
     breaker: CircuitBreaker,
     connection: Option<SpawnHandle>,
-    /// True from a connection's handshake until its end is logged.
+    /// True from a connection's handshake until its silence or its end is logged.
     is_up: bool,
     attempt: Option<SpawnHandle>,
     /// The number of the latest scheduled attempt; events of earlier ones are ignored. A cancelled timer
@@ -85,11 +86,11 @@ impl ReplicationActor {
         let outbound = self.outbound.clone();
         let address = ctx.address();
         let round = self.round;
-        let connected = move || {
-            // Shipping does not depend on the delivery of this notice.
-            address.try_send(Connected { round }).ok();
+        let report = async move |event| {
+            // A stopped actor has dropped this connection.
+            address.send(Reported { round, event }).await.ok();
         };
-        let run = outbound.run(self.limits, self.journal.clone(), connected);
+        let run = outbound.run(self.limits, self.journal.clone(), report);
         let ended = run.into_actor(self).map(move |ended, actor, ctx| {
             if actor.round == round {
                 actor.handle_disconnect(&ended, ctx);
@@ -100,6 +101,13 @@ impl ReplicationActor {
 
     fn handle_disconnect(&mut self, ended: &ConnectionError, ctx: &mut Context<Self>) {
         self.connection = None;
+        self.outbound.link.traffic().in_flight_bytes = 0;
+        self.record_down(ended);
+        self.schedule(ctx);
+    }
+
+    /// Opens the breaker.
+    fn record_down(&mut self, ended: &ConnectionError) {
         let link = Arc::clone(&self.outbound.link);
         link.breakers.link_down(&BreakerFault::from(ended));
         let changed = {
@@ -117,7 +125,6 @@ impl ReplicationActor {
         if changed {
             self.log_down(&ended.to_string());
         }
-        link.traffic().in_flight_bytes = 0;
         if matches!(ended, ConnectionError::Refused { code: RefusalCode::UnknownRegion, .. }) {
             link.progress().known.record_denial();
         }
@@ -128,7 +135,27 @@ impl ReplicationActor {
             self.breaker.refused();
         }
         self.breaker.failed(monotonic_ms(), random().unwrap_or_default());
-        self.schedule(ctx);
+        self.publish_breaker();
+    }
+
+    /// Closes the breaker.
+    fn record_up(&mut self) {
+        self.breaker.record_message(monotonic_ms());
+        self.outbound.link.breakers.link_up();
+        {
+            let mut health = self.outbound.link.health();
+            health.reason = None;
+            health.is_too_old = false;
+            health.handshake_timeouts = 0;
+            health.paused_by_peer = false;
+        }
+        self.publish_breaker();
+        let peer = self.outbound.link.peer;
+        if core::mem::replace(&mut self.is_up, true) {
+            tracing::info!(%peer, "replaced the link's connection");
+        } else {
+            tracing::info!(%peer, "the link is up");
+        }
     }
 
     /// Warns once when a working link goes down. A retry, a removal and this region's stop only inform.
@@ -152,8 +179,9 @@ impl ReplicationActor {
 
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
-struct Connected {
+struct Reported {
     round: u64,
+    event: LinkEvent,
 }
 
 impl Actor for ReplicationActor {
@@ -164,27 +192,14 @@ impl Actor for ReplicationActor {
     }
 }
 
-impl Handler<Connected> for ReplicationActor {
+impl Handler<Reported> for ReplicationActor {
     type Result = ();
 
-    fn handle(&mut self, Connected { round }: Connected, _: &mut Self::Context) {
-        if round != self.round {
-            return;
-        }
-        self.breaker.record_message(monotonic_ms());
-        self.outbound.link.breakers.link_up();
-        {
-            let mut health = self.outbound.link.health();
-            health.reason = None;
-            health.is_too_old = false;
-            health.paused_by_peer = false;
-        }
-        self.publish_breaker();
-        let peer = self.outbound.link.peer;
-        if core::mem::replace(&mut self.is_up, true) {
-            tracing::info!(%peer, "replaced the link's connection");
-        } else {
-            tracing::info!(%peer, "the link is up");
+    fn handle(&mut self, Reported { round, event }: Reported, _: &mut Self::Context) {
+        match event {
+            _ if round != self.round => {}
+            LinkEvent::Up => self.record_up(),
+            LinkEvent::Down(error) => self.record_down(&error),
         }
     }
 }
@@ -237,6 +252,21 @@ impl Handler<PeerConnected> for ReplicationActor {
         self.outbound.link.health().paused_by_peer = false;
         if self.connection.is_none() {
             self.breaker.try_now(monotonic_ms());
+            self.schedule(ctx);
+        }
+    }
+}
+
+impl Handler<PeerRestarted> for ReplicationActor {
+    type Result = ();
+
+    fn handle(&mut self, _: PeerRestarted, ctx: &mut Self::Context) {
+        if self.breaker.state() == BreakerState::Closed {
+            return;
+        }
+        if let Some(handle) = self.connection.take() {
+            ctx.cancel_future(handle);
+            self.breaker.failed(monotonic_ms(), 0);
             self.schedule(ctx);
         }
     }

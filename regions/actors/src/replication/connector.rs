@@ -80,7 +80,6 @@ impl LinkConnector {
         };
         let limits = shipper::Limits { window_bytes_max: settings.window_bytes_max };
         let breaker = CircuitBreaker::new(circuit_breaker::Limits {
-            silence_ms_max: ms(settings.silence_max),
             backoff_ms_min: ms(settings.backoff_min),
             backoff_ms_max: ms(settings.backoff_max),
         });

@@ -2,7 +2,8 @@
 
 mod intake_window;
 
-use core::cell::Cell;
+use core::cell::{Cell, RefCell};
+use core::convert::Infallible;
 use core::mem::replace;
 use core::pin::pin;
 use core::time::Duration;
@@ -16,6 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_protocol::{BaseVector, Echo, Frame, MemberReply, Protocols, RefusalCode, TableReply};
 use tombolo_replication::intake::Input;
+use tombolo_replication::lag::HeartbeatDelay;
 use tombolo_replication::state_transfer::EndOfLog;
 use tombolo_replication::state_transfer::coordinator::TransferEvent;
 use tombolo_storage::View;
@@ -27,7 +29,9 @@ use crate::host::clock::{monotonic_ms, wall_us};
 use crate::host::pacer::FramePacer;
 use crate::host::watch;
 use crate::leader::intake::{IntakeActor, deliver_to_intake};
-use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, malformed};
+use crate::peers::connection::{
+    ConnectionError, FrameReader, FrameWriter, Silence, malformed, silence_changed, stall_max,
+};
 use crate::peers::links::{Link, Links};
 use crate::peers::quarantine_announcer::{self, QuarantineAnnouncer};
 use crate::status::transfer_status::TransferStatus;
@@ -63,17 +67,24 @@ struct ReadProgress {
     is_busy: Cell<bool>,
     /// True while the peer holds collection.
     is_held: Cell<bool>,
+    delay: RefCell<HeartbeatDelay>,
+}
+
+async fn record_silences(link: &Link, connection: u64, mut silence: Silence) -> Infallible {
+    loop {
+        link.record_inbound_silence(connection, silence_changed(&mut silence).await);
+    }
 }
 
 impl InboundConnection {
     /// Serves a peer that has been welcomed, until the connection ends.
     pub(crate) async fn run(
         mut self,
-        reader: FrameReader,
+        mut reader: FrameReader,
         mut writer: FrameWriter,
     ) -> ConnectionError {
         let link = Arc::clone(&self.link);
-        let (connection, outbox) = link.open_outbox();
+        let (connection, outbox) = link.open_outbox(self.peer_replica);
         let echo = ReadProgress {
             sent_us: Cell::default(),
             watermark: Cell::default(),
@@ -81,14 +92,18 @@ impl InboundConnection {
             bytes_read: reader.bytes_read(),
             is_busy: Cell::default(),
             is_held: Cell::default(),
+            delay: RefCell::default(),
         };
+        let silence = reader.watch_silence(self.silence_max);
         let receiver = self.clone();
         let ended = tokio::select! {
             // Poll the sender first, so that a replaced connection accepts nothing more.
             biased;
-            ended = self.send(&mut writer, &echo, outbox) => ended,
+            ended = self.send(&mut writer, &echo, outbox, silence.clone()) => ended,
             ended = receiver.receive(reader, &echo) => ended,
             closed = link.closed() => closed,
+            never = record_silences(&link, connection, silence.clone()) => match never {},
+            ended = receiver.disconnect_at_silences(silence) => ended,
         };
         link.close_outbox(connection);
         if link.has_ended() {
@@ -104,6 +119,18 @@ impl InboundConnection {
         ended
     }
 
+    /// Tells the intake of each silence, so that it asks other peers for the changes that it misses.
+    async fn disconnect_at_silences(&self, mut silence: Silence) -> ConnectionError {
+        loop {
+            let lost = Input::Disconnected { peer: self.link.peer };
+            if silence_changed(&mut silence).await
+                && deliver_to_intake(&self.intake, lost).await.is_none()
+            {
+                return ConnectionError::Stopped;
+            }
+        }
+    }
+
     /// Sends a last acknowledgement to a removed peer. It thus learns which of its changes have arrived.
     async fn send_final_acknowledgement(&self, writer: &mut FrameWriter) {
         let view = self.views.load_full();
@@ -115,12 +142,12 @@ impl InboundConnection {
         }
     }
 
-    async fn receive(self, mut reader: FrameReader, echo: &ReadProgress) -> ConnectionError {
+    async fn receive(&self, mut reader: FrameReader, echo: &ReadProgress) -> ConnectionError {
         let mut counted = 0;
         let mut window = IntakeWindow::default();
         let mut base = BaseVector::default();
         loop {
-            let frame = match reader.read(self.frame_bytes_max, self.silence_max).await {
+            let frame = match reader.read(self.frame_bytes_max, stall_max(self.silence_max)).await {
                 Ok(frame) => frame,
                 Err(ConnectionError::Frame(error)) => return malformed(&error),
                 Err(error) => return error,
@@ -165,7 +192,8 @@ impl InboundConnection {
                 detail: "a batch names another base vector than its connection has".to_owned(),
             }),
             Frame::Heartbeat { sent_us, watermark, others } => {
-                self.record_watermark(&watermark, echo.is_held.get());
+                let delay_ms = echo.delay.borrow_mut().record(monotonic_ms(), sent_us / 1_000);
+                self.record_watermark(&watermark, delay_ms, echo.is_held.get());
                 self.links.record_relayed_vectors(&others);
                 echo.sent_us.set(Some(sent_us));
                 echo.watermark.set(watermark.clone());
@@ -229,14 +257,16 @@ impl InboundConnection {
         }
     }
 
-    fn record_watermark(&self, watermark: &VersionVector, is_held: bool) {
+    fn record_watermark(&self, watermark: &VersionVector, delay_ms: u64, is_held: bool) {
         let view = self.views.load();
         let peer = self.link.peer;
         let own = watermark.iter().filter(|(replica, _)| replica.region == peer).collect();
         self.link.acknowledge(watermark);
         let one_way_ms = self.link.health().rtt_us.unwrap_or_default() / 2_000;
         let mut progress = self.link.progress();
-        progress.lag.record_heartbeat(monotonic_ms(), one_way_ms, own, view.vector());
+        // A sender that was suspended only seems delayed. This region's own round trips show that.
+        let delay_ms = delay_ms.min(progress.staleness.at(monotonic_ms()));
+        progress.lag.record_heartbeat(monotonic_ms(), one_way_ms.max(delay_ms), own, view.vector());
         let is_new_incarnation =
             progress.announced.record_heartbeat(self.peer_replica, watermark, view.vector());
         if is_held {
@@ -260,7 +290,8 @@ impl InboundConnection {
     /// Quarantined changes are announced first.
     ///
     /// It also acknowledges periodically while the peer's data is in transit or queued, because the peer's
-    /// heartbeats are stuck behind that data.
+    /// heartbeats are stuck behind that data. It sends nothing to a silent peer, which would take any frame for a sign
+    /// that its own get through.
     ///
     /// The answer to a heartbeat has the whole vector. The others omit the entries that both regions had then, so
     /// ended incarnations cost them nothing. They still name every change that the peer may lack.
@@ -269,6 +300,7 @@ impl InboundConnection {
         writer: &mut FrameWriter,
         echo: &ReadProgress,
         mut outbox: mpsc::Receiver<Frame>,
+        mut silence: Silence,
     ) -> ConnectionError {
         let peer = self.link.peer;
         let mut acknowledged = VersionVector::new();
@@ -280,16 +312,20 @@ impl InboundConnection {
         let mut bytes_read = 0;
         let mut common = VersionVector::new();
         loop {
+            let is_heard = !*silence.borrow_and_update();
             let frame = tokio::select! {
                 biased;
+                _ = silence_changed(&mut silence) => continue,
                 frame = outbox.recv() => match frame {
                     Some(Frame::Refused { code, detail }) => {
                         return ConnectionError::Refusing { code, detail };
                     }
-                    Some(frame) => Some(frame),
+                    Some(frame) if is_heard => Some(frame),
+                    // The intake repeats its requests.
+                    Some(_) => continue,
                     None => return ConnectionError::Replaced,
                 },
-                progress = self.transfer.progress_after(reported_progress), if reads_progress => {
+                progress = self.transfer.progress_after(reported_progress), if reads_progress && is_heard => {
                     reported_progress = progress;
                     Some(Frame::TransferProgress(progress))
                 }
@@ -308,7 +344,7 @@ impl InboundConnection {
                     None
                 }
                 // Pace even if nothing is sent: under load most groups are local.
-                changed = pacer.next_group(&mut self.published) => {
+                changed = pacer.next_group(&mut self.published), if is_heard => {
                     if changed.is_err() {
                         return ConnectionError::Stopped;
                     }

@@ -7,7 +7,7 @@ use arc_swap::ArcSwap;
 use core::time::Duration;
 use tokio::sync::oneshot;
 use tombolo_causality::{RegionId, ReplicaId};
-use tombolo_protocol::{Frame, HandshakeRefusal, Hello, Purpose, RefusalCode, Welcome};
+use tombolo_protocol::{Frame, HandshakeRefusal, Hello, Protocols, Purpose, RefusalCode, Welcome};
 use tombolo_replication::fork::start_ids;
 use tombolo_replication::intake::Input;
 use tombolo_replication::{StartRecord, StreamPosition};
@@ -31,6 +31,7 @@ use crate::recovery::forks::serve_history;
 use crate::recovery::state_transfer::{DonorSession, LogSource};
 use crate::recovery::verification::{self, LocalData};
 use crate::replication::inbound::InboundConnection;
+use crate::replication::padding;
 use crate::status::membership_view::MembershipView;
 use crate::status::transfer_status::TransferStatus;
 
@@ -156,6 +157,9 @@ impl ReplicationListener {
         // A founder thus serves by the time that the last one is ready.
         link.record_handshake(&caller.hello.vector);
         link.close_inbound();
+        if let Some(replication) = link.replication() {
+            replication.peer_restarted().await.map_err(|_| ConnectionError::Stopped)?;
+        }
         self.links.reset_announcements();
         self.transfer.record_peer_start();
         let open = self.open.borrow().clone();
@@ -220,22 +224,31 @@ impl ReplicationListener {
             ids.retain(|dot, _| dot.replica.region == peer);
             ids
         };
-        serve_history(&position.streams, starts, journal, reader, writer, limits.silence_max).await
+        // The requests come a round trip apart, which a queue may stretch.
+        let wait = limits.silence_max.max(limits.hello_timeout);
+        serve_history(&position.streams, starts, journal, reader, writer, wait).await
     }
 
     async fn serve_replication(
         &self,
         caller: CallingMember,
-        reader: FrameReader,
+        mut reader: FrameReader,
         mut writer: FrameWriter,
     ) -> ConnectionEnd {
         let open = self.welcome_if_ready(&caller, &mut writer).await?;
         let CallingMember { link, hello, protocol } = caller;
+        let replaced = link.replace_padded_connection();
         link.record_hello(hello.replica, &hello.vector);
-        if let Some(replication) = link.replication()
-            && replication.peer_connected().await.is_err()
-        {
-            return Err(ConnectionError::Stopped);
+        let has_restarted = link.record_dialer(hello.replica);
+        if let Some(replication) = link.replication() {
+            if has_restarted {
+                replication.peer_restarted().await.map_err(|_| ConnectionError::Stopped)?;
+            }
+            replication.peer_connected().await.map_err(|_| ConnectionError::Stopped)?;
+        }
+        if protocol >= Protocols::WITH_PADDING {
+            let silence_max = self.limits.silence_max;
+            padding::answer(&mut reader, &mut writer, &link, replaced, silence_max).await?;
         }
         let inbound = InboundConnection {
             link,

@@ -1,36 +1,38 @@
 //! The outbound connection dials one peer and ships this region's changes to it.
 //!
 //! One half reads the peer's frames, and the other sends the shipper's batches. They run concurrently and end
-//! together, also if the peer stays silent for too long.
+//! together. A silence is reported at once, and ends them only if it lasts.
 
 mod batches;
+mod dialing;
 mod fork_check;
 mod heartbeats;
 mod horizon_check;
 
-use core::cell::Cell;
+use core::convert::Infallible;
 use core::mem::replace;
-use core::pin::pin;
 use core::time::Duration;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use tokio::sync::mpsc;
 use tombolo_causality::{ReplicaId, VersionVector};
-use tombolo_protocol::{Frame, Protocols, Purpose, RefusalCode, Welcome};
+use tombolo_protocol::{Frame, Protocols, RefusalCode, Welcome};
 use tombolo_replication::clock_skew::RoundTrip;
+use tombolo_replication::heartbeat::HeartbeatWindow;
 use tombolo_replication::shipper::{BatchExtent, Input, Limits, Output, Shipper};
-use tombolo_storage::journal::JournalReader;
 use tombolo_storage::{LogRead, LogReader, View};
 
 use self::batches::BatchPacker;
+use self::dialing::OpenConnection;
 use self::heartbeats::HeartbeatTimer;
 use self::horizon_check::HorizonCheck;
-use crate::host::clock::{monotonic_us, wall_us};
+use crate::host::clock::{monotonic_us, ms};
 use crate::host::pacer::FramePacer;
 use crate::host::watch;
-use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
-use crate::peers::handshake::{dial, hello};
+use crate::peers::connection::{
+    ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX, Silence, silence_changed, stall_max,
+};
 use crate::peers::links::{Link, Links};
 use crate::peers::pubsub::PeerQueue;
 use crate::peers::quarantine_announcer::QuarantineAnnouncer;
@@ -41,6 +43,18 @@ use crate::status::observer::ObserverSlot;
 
 /// The queue capacity for the peer's frames, excluding acknowledgements.
 const INCOMING_FRAMES_MAX: usize = 128;
+
+/// Sending pauses once heartbeats have gone unanswered for this many times the limit of silence.
+const UNANSWERED_SILENCES_MAX: u32 = 3;
+
+/// A change of the link's state while its connection lasts.
+#[derive(Debug)]
+pub(crate) enum LinkEvent {
+    /// A connection has passed its handshake and its checks, or is heard again.
+    Up,
+    /// The connection is silent, or no successor could be opened.
+    Down(ConnectionError),
+}
 
 /// The dialling end of a replication connection.
 #[derive(Debug, Clone)]
@@ -63,58 +77,13 @@ pub(crate) struct OutboundConnection {
 }
 
 impl OutboundConnection {
-    /// Dials the peer and ships until the connection ends. Calls `connected` after each handshake and its checks.
-    ///
-    /// An outdated connection goes on until its successor is open, so the link stays up.
-    pub(crate) async fn run(
-        self,
-        limits: Limits,
-        journal: JournalReader,
-        connected: impl Fn(),
-    ) -> ConnectionError {
-        let mut dialled = self.dial().await;
-        loop {
-            let (reader, mut writer, welcome) = match dialled {
-                Ok(dialled) => dialled,
-                Err(error) => return error,
-            };
-            let outdated = writer.outdated();
-            let tail = (**self.views.load().vector()).clone();
-            let shipper =
-                Shipper::new(self.own.region, tail, limits).with_peer_added_by(self.link.since);
-            let connection = (reader, writer, welcome);
-            let mut shipping =
-                pin!(self.clone().ship(connection, shipper, journal.log_for_peers(), &connected));
-            tokio::select! {
-                biased;
-                ended = &mut shipping => return ended,
-                () = outdated => {}
-            }
-            // The peer ends the old connection when it welcomes the new one.
-            let old = async {
-                shipping.await;
-                core::future::pending().await
-            };
-            dialled = tokio::select! {
-                biased;
-                next = self.dial() => next,
-                never = old => never,
-            };
-        }
-    }
-
-    async fn dial(&self) -> Result<(FrameReader, FrameWriter, Welcome), ConnectionError> {
-        let vector = (**self.views.load().vector()).clone();
-        let hello = hello(&self.cluster, self.own, vector, Purpose::Replicate);
-        dial(&self.link.endpoint, hello, self.link.peer, self.dial_timeout).await
-    }
-
     async fn ship(
         mut self,
-        (reader, mut writer, welcome): (FrameReader, FrameWriter, Welcome),
-        mut shipper: Shipper,
+        OpenConnection { reader, mut writer, welcome }: OpenConnection,
+        silence: Silence,
+        limits: Limits,
         log: LogReader,
-        connected: impl FnOnce(),
+        report: impl AsyncFn(LinkEvent),
     ) -> ConnectionError {
         self.link.health().protocol = Some(welcome.protocol);
         let gate = self.membership.gate();
@@ -133,17 +102,19 @@ impl OutboundConnection {
         {
             return error;
         }
-        connected();
         self.link.record_welcome(welcome.replica, &welcome.vector);
         let (acknowledged, from_acknowledged) = watch::channel(welcome.vector.clone());
         let log = SharedLog::new(log, &self.views.load());
         let horizon_check = HorizonCheck::new(&self, log.clone(), &welcome);
         let acceptance = horizon_check.watch_acceptance(acknowledged.subscribe());
+        let tail = (**self.views.load().vector()).clone();
+        let mut shipper =
+            Shipper::new(self.own.region, tail, limits).with_peer_added_by(self.link.since);
         let first = shipper.handle(Input::Acknowledged { vector: welcome.vector });
         let (to_sender, from_reader) = mpsc::channel(INCOMING_FRAMES_MAX);
         let link = Arc::clone(&self.link);
         let silence_max = self.silence_max;
-        let answered_us = &Cell::new(0);
+        let window = &watch::Sender::default();
         let sender = SendHalf {
             shipper,
             log,
@@ -154,7 +125,7 @@ impl OutboundConnection {
             publications: self.links.pubsub.connect(link.peer),
             is_peer_behind: false,
             announced_hold: false,
-            answered_us,
+            window,
         };
         let peer_replica = welcome.replica;
         let views = Arc::clone(&self.views);
@@ -167,13 +138,14 @@ impl OutboundConnection {
             peer_replica,
             acknowledged,
             to_sender,
-            answered_us,
+            window,
         };
         let ended = tokio::select! {
             // Sending is bounded by the peer's acknowledgements, so neither starves the other.
             biased;
+            never = report_state(silence, report) => match never {},
             ended = sender.run(&mut self, first) => ended,
-            ended = receiver.run(silence_max) => ended,
+            ended = receiver.run(stall_max(silence_max)) => ended,
             Err(error) = acceptance => error,
         };
         horizon_check.record_refusal(&ended).await.err().unwrap_or(ended)
@@ -188,6 +160,16 @@ impl OutboundConnection {
     }
 }
 
+/// Reports that the link is up, and then each beginning and end of a silence.
+async fn report_state(mut silence: Silence, report: impl AsyncFn(LinkEvent)) -> Infallible {
+    let mut event = LinkEvent::Up;
+    loop {
+        report(event).await;
+        let is_silent = silence_changed(&mut silence).await;
+        event = if is_silent { LinkEvent::Down(ConnectionError::Silent) } else { LinkEvent::Up };
+    }
+}
+
 /// The reading half. It never waits for the sending half, so it receives even while a large batch is sent.
 struct ReceiveHalf<'a> {
     reader: FrameReader,
@@ -198,16 +180,15 @@ struct ReceiveHalf<'a> {
     peer_replica: ReplicaId,
     acknowledged: watch::Sender<VersionVector>,
     to_sender: mpsc::Sender<Frame>,
-    /// The send time of the latest heartbeat that the peer has answered.
-    answered_us: &'a Cell<u64>,
+    window: &'a watch::Sender<HeartbeatWindow>,
 }
 
 impl ReceiveHalf<'_> {
-    async fn run(mut self, silence_max: Duration) -> ConnectionError {
+    async fn run(mut self, stall_max: Duration) -> ConnectionError {
         let bytes_read = self.reader.bytes_read();
         let mut counted = 0;
         loop {
-            let frame = match self.reader.read(HELLO_BYTES_MAX, silence_max).await {
+            let frame = match self.reader.read(HELLO_BYTES_MAX, stall_max).await {
                 Ok(Frame::Refused { code, detail }) => {
                     return ConnectionError::Refused { code, detail };
                 }
@@ -220,12 +201,10 @@ impl ReceiveHalf<'_> {
             match frame {
                 Frame::Acknowledge { vector, echo } => {
                     if let Some(echo) = echo {
-                        self.answered_us.set(echo.sent_us);
+                        self.window.send_modify(|window| window.record_answer(echo.sent_us));
                         let now_us = monotonic_us();
                         let rtt_us = now_us.saturating_sub(echo.sent_us);
-                        let peer_wall_us = echo.wall_us;
-                        let wall_us = wall_us();
-                        let trip = RoundTrip { rtt_us, peer_wall_us, wall_us, now_us };
+                        let trip = RoundTrip { rtt_us, peer_wall_us: echo.wall_us, now_us };
                         let mut health = self.link.health();
                         health.rtt_us = Some(rtt_us);
                         health.clock_skew.record(trip);
@@ -248,6 +227,8 @@ impl ReceiveHalf<'_> {
                     self.link.record_quarantined(self.peer_replica, &dots);
                 }
                 Frame::TransferProgress(progress) => self.link.progress().transfer = progress,
+                Frame::RequestChanges { origin, after, .. }
+                    if !self.admit_request(origin, after) => {}
                 frame => {
                     // The requester repeats a dropped request.
                     if self.to_sender.try_send(frame).is_err() {
@@ -259,6 +240,13 @@ impl ReceiveHalf<'_> {
                 }
             }
         }
+    }
+
+    /// Returns false for the repetition of a request whose answer is still in transit.
+    fn admit_request(&self, origin: ReplicaId, after: u64) -> bool {
+        let mut is_new = false;
+        self.window.send_modify(|it| is_new = it.admit_request(monotonic_us(), origin, after));
+        is_new
     }
 }
 
@@ -274,7 +262,7 @@ struct SendHalf<'a> {
     announced_hold: bool,
     /// True while the peer is behind the journal. It may advance for long meanwhile, by its spool.
     is_peer_behind: bool,
-    answered_us: &'a Cell<u64>,
+    window: &'a watch::Sender<HeartbeatWindow>,
 }
 
 impl SendHalf<'_> {
@@ -291,7 +279,7 @@ impl SendHalf<'_> {
         &mut self,
         outbound: &mut OutboundConnection,
         first: Option<Output>,
-    ) -> Result<core::convert::Infallible, ConnectionError> {
+    ) -> Result<Infallible, ConnectionError> {
         let mut announcer = QuarantineAnnouncer::default();
         let mut pacer = FramePacer::default();
         let mut heartbeat = HeartbeatTimer::new(outbound);
@@ -312,9 +300,11 @@ impl SendHalf<'_> {
                     let watermark = (**view.vector()).clone();
                     let others = heartbeat.vectors_to_relay(outbound.link.peer);
                     let sent_us = monotonic_us();
-                    self.publications.record_heartbeat(sent_us, self.answered_us.get());
+                    self.window.send_modify(|window| window.record_heartbeat(sent_us));
+                    self.publications.record_heartbeat(sent_us, self.window.borrow().answered_us());
                     let frame = Frame::Heartbeat { sent_us, watermark, others };
                     self.write(outbound, &frame).await?;
+                    self.wait_for_window(outbound).await?;
                     continue;
                 }
                 frame = self.incoming.recv() => {
@@ -343,6 +333,15 @@ impl SendHalf<'_> {
             heartbeat.record_activity();
             self.perform(outbound, output).await?;
         }
+    }
+
+    /// Pauses while too many heartbeats are unanswered.
+    async fn wait_for_window(&self, outbound: &OutboundConnection) -> Result<(), ConnectionError> {
+        let span_max = UNANSWERED_SILENCES_MAX * outbound.silence_max;
+        let span_us_max = ms(outbound.link.with_queue_allowance(span_max)) * 1_000;
+        let mut window = self.window.subscribe();
+        let has_room = window.wait_for(|window| !window.is_full(span_us_max)).await;
+        has_room.map(drop).map_err(|_| ConnectionError::Stopped)
     }
 
     fn incoming(&mut self, frame: &Frame) -> Result<Option<Output>, ConnectionError> {

@@ -123,6 +123,7 @@ impl WorldPlan {
         plan.regions = random.pick([3, 3, 3, 5]);
         plan.run_ms = random.pick([30_000, 60_000]);
         plan.faults = FAULTS.into_iter().filter(|_| random.one_in(3)).collect();
+        plan.draw_bottlenecks();
         plan.fault_every_ms = random.pick([2_000, 4_000, 8_000]);
         plan.clients_per_region = random.pick([2, 3]);
         plan.think_ms = random.pick([200, 1_000]);

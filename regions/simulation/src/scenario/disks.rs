@@ -5,11 +5,8 @@ use super::Step::{
     Ask, BackUp, Compare, Copy, Corrupt, Equal, Exchange, Expect, Fill, FillDisk, Inject, Kill,
     Mend, Open, PutBack, Quiet, Ready, Restore, Start, StartAndCrash, Until, Wait,
 };
-use super::{Scenario, short_logs};
+use super::{SILENCE, Scenario, short_logs};
 use crate::coverage::{FaultKind as F, PathKind as P};
-
-/// Longer than a silent link stays open, in ms.
-const SILENCE: u64 = 2_000;
 
 #[rustfmt::skip]
 pub(super) const ALL: &[Scenario] = &[

@@ -5,7 +5,7 @@ use super::Step::{
     Ask, Copy, CutOffHome, Equal, Exchange, Expect, Fill, Inject, Kill, Mend, PutBack, Quiet,
     Ready, Start, Until, Wait,
 };
-use super::{Scenario, short_logs};
+use super::{SILENCE, Scenario, short_logs};
 use crate::coverage::{FaultKind as F, PathKind as P};
 
 #[rustfmt::skip]
@@ -19,7 +19,7 @@ pub(super) const ALL: &[Scenario] = &[
             plan.faults = vec![F::RowSetBack];
         },
         steps: &[
-            Ready, Wait(1_500), Inject(F::PowerCut, 1), Ready, Inject(F::RegionCutOff, 0), Wait(2_000), Fill(2),
+            Ready, Wait(1_500), Inject(F::PowerCut, 1), Ready, Inject(F::RegionCutOff, 0), Wait(SILENCE), Fill(2),
             Wait(1_000), Mend, Until(&[P::CaughtUp]),
             Expect(&[], &[P::PagedInFile, P::LargeItemLoaded, P::LargeItemEvicted, P::JoinedBeside]),
             Expect(&[], &[P::TurnTaken, P::PreparedBeside]),
@@ -34,7 +34,7 @@ pub(super) const ALL: &[Scenario] = &[
             plan.faults = vec![F::HistoryForked];
         },
         steps: &[
-            Ready, Wait(2_000), Quiet, Equal, Copy(1), Inject(F::RegionCutOff, 1), Wait(2_000), Ask(1, 1, Put),
+            Ready, Wait(2_000), Quiet, Equal, Copy(1), Inject(F::RegionCutOff, 1), Wait(SILENCE), Ask(1, 1, Put),
             Exchange(1), Ready, Ask(0, 1, Put), Equal, PutBack(1), Until(&[P::ForkRecovered, P::PagedInFile]),
         ],
     },

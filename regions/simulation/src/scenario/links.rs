@@ -6,7 +6,7 @@ use super::ItemCall::{Create, Delete, Pair, Put, Read, Settle};
 use super::Step::{
     Ask, Cut, Equal, Expect, Fill, Inject, LoseAnswers, Mend, Quiet, Ready, Truncate, Until, Wait,
 };
-use super::{Scenario, short_logs};
+use super::{SILENCE, Scenario, short_logs};
 use crate::coverage::{FaultKind as F, PathKind as P};
 
 const FRAME_FAULTS: &[F] = &[
@@ -45,10 +45,19 @@ pub(super) const ALL: &[Scenario] = &[
         tune: |_| {},
         steps: &[
             Ready, Inject(F::ClockSkewed, 0), Inject(F::ClockJumpedAhead, 1), Inject(F::LinkSlow, 0),
-            Wait(500), Inject(F::LinkCutOneWay, 0), Until(&[P::SilenceEnded]), Mend,
+            Wait(500), Inject(F::LinkCutOneWay, 0), Until(&[P::SilenceNoticed]), Mend,
             Inject(F::ClockDrifted, 0), Inject(F::ClockJumpedBack, 1), Inject(F::LinkPaused, 0),
             Wait(500), Mend, Inject(F::LinkFlapped, 0), Wait(500), Mend, Inject(F::LinkCut, 0),
             Inject(F::ProcessPaused, 1),
+        ],
+    },
+    Scenario {
+        name: "narrow links",
+        regions: 2,
+        tune: |_| {},
+        steps: &[
+            Ready, Inject(F::LinkThin, 0), Wait(10_000), Mend, Inject(F::LargePacketsLost, 0),
+            Inject(F::GracefulRestart, 0), Until(&[P::PaddingLost]),
         ],
     },
     Scenario {
@@ -104,7 +113,7 @@ pub(super) const ALL: &[Scenario] = &[
         regions: 2,
         tune: short_logs,
         steps: &[
-            Quiet, Ready, Inject(F::RegionCutOff, 1), Wait(2_000), Fill(0), Wait(500), Mend,
+            Quiet, Ready, Inject(F::RegionCutOff, 1), Wait(SILENCE), Fill(0), Wait(500), Mend,
             Until(&[P::PastTheLog, P::CatchUpBegun]),
         ],
     },

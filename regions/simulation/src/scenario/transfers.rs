@@ -1,7 +1,7 @@
 //! In these scenarios the writes go on while a region copies, until no journal reaches back to the copy's start.
 
 use super::Step::{Cut, Expect, Fill, Inject, Kill, Mend, Quiet, Ready, Start, Until, Wait};
-use super::{Scenario, short_logs};
+use super::{SILENCE, Scenario, short_logs};
 use crate::coverage::{FaultKind as F, PathKind as P};
 use crate::plan::WorldPlan;
 
@@ -20,7 +20,7 @@ pub(super) const ALL: &[Scenario] = &[
         tune: slow_copies,
         // Two regions write, so the spool has streams that depend on each other.
         steps: &[
-            Quiet, Ready, Inject(F::RegionCutOff, 2), Wait(2_000), Fill(0), Wait(1_000), Mend,
+            Quiet, Ready, Inject(F::RegionCutOff, 2), Wait(SILENCE), Fill(0), Wait(1_000), Mend,
             Until(&[P::SpoolBegun]), Fill(1), Fill(0), Fill(1),
             Until(&[P::JournalOutlasted, P::SpoolReplayed, P::CaughtUp]),
         ],
@@ -30,7 +30,7 @@ pub(super) const ALL: &[Scenario] = &[
         regions: 2,
         tune: slow_copies,
         steps: &[
-            Quiet, Ready, Cut(0, 1), Wait(2_000), Fill(0), Wait(1_000), Mend, Until(&[P::SpoolBegun]),
+            Quiet, Ready, Cut(0, 1), Wait(SILENCE), Fill(0), Wait(1_000), Mend, Until(&[P::SpoolBegun]),
             Fill(0), Until(&[P::CatchUpBegun]), Wait(200), Kill(0), Start(0), Fill(0),
             Until(&[P::CaughtUp]), Expect(&[], &[P::SpoolReplayed]),
         ],
@@ -43,7 +43,7 @@ pub(super) const ALL: &[Scenario] = &[
             plan.tuning.spool_bytes_max = 512;
         },
         steps: &[
-            Quiet, Ready, Cut(0, 1), Wait(2_000), Fill(0), Wait(1_000), Mend, Until(&[P::SpoolBegun]),
+            Quiet, Ready, Cut(0, 1), Wait(SILENCE), Fill(0), Wait(1_000), Mend, Until(&[P::SpoolBegun]),
             Fill(0), Fill(0), Until(&[P::SpoolClosed, P::CaughtUp]),
         ],
     },

@@ -23,8 +23,8 @@ pub(super) struct ReceiveBuffer {
     /// The bytes already read from the first frame.
     read: Cell<usize>,
     unread: Cell<usize>,
-    /// The bytes that may still be read, on a link with limited bandwidth.
-    readable: Cell<Option<usize>>,
+    /// The bytes at the end of the last frame that have not arrived yet.
+    withheld: Cell<usize>,
     is_closed: Cell<bool>,
     reader: RefCell<Option<Waker>>,
     /// The waker of the sender that waits for buffer space.
@@ -52,22 +52,23 @@ impl ReceiveBuffer {
         wake(&self.reader);
     }
 
-    #[cfg(all(test, feature = "planted-bugs"))]
-    pub(super) fn limit_reads(&self, bytes: Option<usize>) {
-        self.readable.set(bytes);
+    pub(super) fn withhold(&self, bytes: usize) {
+        self.withheld.set(bytes);
         wake(&self.reader);
+    }
+
+    fn readable(&self) -> usize {
+        self.unread.get().saturating_sub(self.withheld.get())
     }
 
     fn read(&self, into: &mut ReadBuf<'_>) {
         let mut frames = self.frames.borrow_mut();
         while into.remaining() > 0
-            && self.readable.get() != Some(0)
+            && self.readable() > 0
             && let Some(frame) = frames.front()
         {
             let left = &frame[self.read.get()..];
-            let taken =
-                left.len().min(into.remaining()).min(self.readable.get().unwrap_or(usize::MAX));
-            self.readable.set(self.readable.get().map(|bytes| bytes - taken));
+            let taken = left.len().min(into.remaining()).min(self.readable());
             into.put_slice(&left[..taken]);
             self.unread.set(self.unread.get() - taken);
             if taken == left.len() {
@@ -125,8 +126,7 @@ impl AsyncRead for ReadHalf {
         context: &mut Context<'_>,
         into: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let is_empty = self.buffer.unread.get() == 0 && !self.buffer.is_closed.get();
-        if is_empty || self.buffer.readable.get() == Some(0) {
+        if self.buffer.readable() == 0 && !self.buffer.is_closed.get() {
             self.buffer.reader.replace(Some(context.waker().clone()));
             return Poll::Pending;
         }

@@ -124,8 +124,8 @@ impl World {
 
     /// Returns true if a peer has heard the original for the whole of the duplicate's start.
     fn was_heard(&self, duplicate: &Duplicate) -> bool {
-        // A damaged frame can stall its connection until that is found silent.
-        let stall_us = self.env.plan.tuning.silence_ms_max * 1_000 + AFTERMATH_US;
+        // A damaged frame can stall its connection until the heartbeats pause, and the silence has lasted as long.
+        let stall_us = 8 * self.env.plan.tuning.silence_ms_max * 1_000 + AFTERMATH_US;
         let region = duplicate.original.region;
         let since_us = duplicate.started_us.saturating_sub(stall_us);
         let is_intact = |peer: &RegionIndex| {

@@ -5,7 +5,7 @@ use super::processes::AfterStop;
 use crate::clock::SimulatedClock;
 use crate::coverage::FaultKind;
 use crate::disk::{DiskFault, Lie};
-use crate::network::RegionIndex;
+use crate::network::{Narrowing, RegionIndex};
 use crate::random::Random;
 use crate::region::ProcessState;
 use crate::scheduled_event::{FaultFollowUp, ScheduledEvent};
@@ -195,7 +195,9 @@ impl World {
             | FaultKind::LinkCutOneWay
             | FaultKind::LinkFlapped
             | FaultKind::RegionCutOff
-            | FaultKind::LinkSlow => self.inject_link_fault(fault, region),
+            | FaultKind::LinkSlow
+            | FaultKind::LinkThin
+            | FaultKind::LargePacketsLost => self.inject_link_fault(fault, region),
             FaultKind::DiskHung | FaultKind::DialsOutBarred | FaultKind::DialsInBarred => {
                 let for_ms = 2_000 + self.env.random.below(20_000);
                 self.impair(fault, region, for_ms);
@@ -265,6 +267,7 @@ impl World {
                 self.handles.wire.with(|state| state.network.slow_down(region, peer, times));
                 self.schedule_follow_up(2_000, 20_000, forward);
             }
+            FaultKind::LinkThin | FaultKind::LargePacketsLost => self.narrow(fault, region, peer),
             _ => {
                 for other in (0..self.sites()).filter(|other| *other != region) {
                     self.cut_both_ways(region, other);
@@ -280,6 +283,30 @@ impl World {
                     );
                 }
             }
+        }
+    }
+
+    /// Narrows the way from `region` to `peer`, or all ways into or out of `region`.
+    fn narrow(&mut self, fault: FaultKind, region: RegionIndex, peer: RegionIndex) {
+        let random = &mut self.env.random;
+        let narrowing = if fault == FaultKind::LinkThin {
+            Narrowing::Bandwidth {
+                bytes_per_s: random.pick([600, 4_000, 30_000]),
+                queue_us_max: random.pick([100_000, 1_000_000, 4_000_000]),
+                is_crowded: random.one_in(2),
+            }
+        } else {
+            Narrowing::SMALL_MTU
+        };
+        let others = (0..self.sites()).filter(|other| *other != region);
+        let ways: Vec<_> = match self.env.random.below(3) {
+            0 => vec![(region, peer)],
+            1 => others.map(|other| (region, other)).collect(),
+            _ => others.map(|other| (other, region)).collect(),
+        };
+        for (from, to) in ways {
+            self.handles.wire.with(|state| state.network.narrow(from, to, narrowing));
+            self.schedule_follow_up(5_000, 40_000, FaultFollowUp::Link { from, to });
         }
     }
 

@@ -42,6 +42,8 @@ impl World {
     /// Rolls the region back to that copy, and saves its isolated writes to restore later.
     pub(super) fn roll_back(&mut self, region: RegionIndex) {
         for other in (0..self.regions.len()).filter(|other| *other != region) {
+            // The isolated writes that wait at the cut must not arrive.
+            self.handles.wire.bar(region, other);
             self.follow_up(FaultFollowUp::Link { from: region, to: other });
             self.follow_up(FaultFollowUp::Link { from: other, to: region });
         }

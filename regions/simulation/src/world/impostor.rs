@@ -123,6 +123,9 @@ impl Impostor {
         };
         send(&mut connection, &Frame::Hello(hello)).await?;
         let Frame::Welcome(welcome) = receive(&mut connection).await? else { return Ok(()) };
+        if welcome.protocol >= Protocols::WITH_PADDING {
+            send(&mut connection, &Frame::Padding { bytes: 0 }).await?;
+        }
         let replica = self.replica;
         let deps = Arc::new(welcome.vector);
         let change = |seq, body| Change {

@@ -47,6 +47,8 @@ fn of_isolation(status: &ClusterStatus) -> Option<Finding> {
     }
     let reasons: Vec<_> =
         links.iter().map(|link| format!("{}{}", link.peer, cause(status, own, link))).collect();
+    let advice = mtu_advice(links, own)
+        .unwrap_or_else(|| format!("Check the network of {own}, and that the other regions run."));
     Some(Finding {
         id: format!("isolated-{own}"),
         fault: AlarmSubject::Isolated,
@@ -56,7 +58,7 @@ fn of_isolation(status: &ClusterStatus) -> Option<Finding> {
         ..Finding::error(
             Check::Reachability,
             format!("{own} cannot reach {}", reasons.join("; nor ")),
-            format!("Check the network of {own}, and that the other regions run."),
+            advice,
         )
     })
 }
@@ -177,10 +179,12 @@ fn of_loss(status: &ClusterStatus, link: &LinkBody) -> Finding {
     names.extend(others.iter().map(|(from, _)| *from));
     let problem =
         format!("{} cannot reach {peer}{}", format::list(&names), cause(status, &status.own, link));
-    let advice = format!(
-        "Check that {peer} runs, and that firewalls admit its replication port. On its machine, \
-         read its log and run the doctor with --config. It then catches up by itself."
-    );
+    let advice = mtu_advice([link], &format!("{} and {peer}", status.own)).unwrap_or_else(|| {
+        format!(
+            "Check that {peer} runs, and that firewalls admit its replication port. On its machine, \
+             read its log and run the doctor with --config. It then catches up by itself."
+        )
+    });
     Finding { title, ..Finding::error(Check::Reachability, problem, advice) }
 }
 
@@ -213,14 +217,27 @@ fn of_cut(status: &ClusterStatus, from: &str, link: &LinkBody) -> Finding {
         Some(back) if back.can_dial() => format!("from {from} to {peer}"),
         _ => "in both directions".to_owned(),
     };
-    let advice = format!(
-        "Check the network between {from} and {peer}. Open the replication port {direction}, and \
-         check the addresses in cluster.regions."
-    );
+    let both_ends = [link].into_iter().chain(back);
+    let advice = mtu_advice(both_ends, &format!("{from} and {peer}")).unwrap_or_else(|| {
+        format!(
+            "Check the network between {from} and {peer}. Open the replication port {direction}, and \
+             check the addresses in cluster.regions."
+        )
+    });
     Finding {
         title: format!("{from} cannot reach {}", with_city(status, peer)),
         ..Finding::error(Check::Reachability, problem, advice)
     }
+}
+
+/// Returns the advice if one of the `links` carries only small packets.
+fn mtu_advice<'a>(links: impl IntoIterator<Item = &'a LinkBody>, regions: &str) -> Option<String> {
+    links.into_iter().any(|link| link.reason().contains("MTU")).then(|| {
+        format!(
+            "A tunnel or a firewall may drop large packets. Check the MTU of {regions}, and the loss \
+             on the path; see docs/operating/network.md."
+        )
+    })
 }
 
 /// Returns the address that `from` dials and the reason of the failure, to end a sentence.

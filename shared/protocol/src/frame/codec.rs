@@ -108,6 +108,7 @@ mod kind {
     pub(super) const TRANSFER_PROGRESS: u8 = 73;
     pub(super) const REQUEST_STARTS: u8 = 80;
     pub(super) const STARTS: u8 = 81;
+    pub(super) const PADDING: u8 = 90;
 }
 
 /// Encodes a frame with its header. Its rows have the long form, which every protocol reads.
@@ -119,16 +120,7 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
 pub fn encode_frame_for(frame: &Frame, protocol: u8) -> Result<Vec<u8>, EncodeError> {
     let mut out = match frame {
         Frame::Hello(hello) => append("hello", begin(kind::HELLO), &encode_hello(hello)?),
-        Frame::Welcome(welcome) => {
-            let kinds = if welcome.knows_more_members {
-                [kind::WELCOME_MORE_MEMBERS, kind::WELCOME_MORE_MEMBERS_WITH_HORIZON]
-            } else {
-                [kind::WELCOME, kind::WELCOME_WITH_HORIZON]
-            };
-            let kind = kind_for(&welcome.horizon, kinds);
-            let out = append("welcome", begin(kind), &encode_welcome(welcome)?)?;
-            append_horizon("welcome", out, &welcome.horizon)
-        }
+        Frame::Welcome(welcome) => encode_welcome_frame(welcome),
         Frame::Refused { code, detail } => append("refusal", begin(kind::REFUSED), &(code, detail)),
         Frame::Batch(batch) => append("batch", begin(kind::BATCH), &batch.to_wire()),
         Frame::Base { vector } => append("base vector", begin(kind::BASE), &encode_vector(vector)?),
@@ -211,11 +203,26 @@ pub fn encode_frame_for(frame: &Frame, protocol: u8) -> Result<Vec<u8>, EncodeEr
         }
         Frame::RequestStarts => Ok(begin(kind::REQUEST_STARTS)),
         Frame::Starts(ids) => encode_start_ids(begin(kind::STARTS), ids),
+        Frame::Padding { bytes } => {
+            append("padding", begin(kind::PADDING), &vec![0_u8; usize::from(*bytes)])
+        }
     }?;
     let (header, payload) = out.split_at_mut(FRAME_HEADER_BYTES);
     header[..4].copy_from_slice(&length("a frame", payload.len())?.to_le_bytes());
     header[4..].copy_from_slice(&crc32c::crc32c(payload).to_le_bytes());
     Ok(out)
+}
+
+/// Encodes a welcome in the kind that its content needs.
+fn encode_welcome_frame(welcome: &Welcome) -> Result<Vec<u8>, EncodeError> {
+    let kinds = if welcome.knows_more_members {
+        [kind::WELCOME_MORE_MEMBERS, kind::WELCOME_MORE_MEMBERS_WITH_HORIZON]
+    } else {
+        [kind::WELCOME, kind::WELCOME_WITH_HORIZON]
+    };
+    let kind = kind_for(&welcome.horizon, kinds);
+    let out = append("welcome", begin(kind), &encode_welcome(welcome)?)?;
+    append_horizon("welcome", out, &welcome.horizon)
 }
 
 /// Begins a frame of this kind, with room for its header.
@@ -327,6 +334,7 @@ fn decode_content(kind: u8, body: &[u8]) -> Result<Frame, DecodeError> {
             let (seq, hash): (_, Option<[u8; 16]>) = decode_exact("history", body)?;
             Frame::History { seq, hash: hash.map(RunningHash) }
         }
+        kind::PADDING => decode_padding(decode_exact("padding", body)?)?,
         kind::REQUEST_STARTS => decode_exact("request", body).map(|()| Frame::RequestStarts)?,
         kind::STARTS => Frame::Starts(decode_start_ids(body)?),
         kind::MEMBER_REQUEST => {
@@ -339,6 +347,13 @@ fn decode_content(kind: u8, body: &[u8]) -> Result<Frame, DecodeError> {
         }
         kind => return Err(DecodeError::UnknownKind { what: "frames", kind }),
     })
+}
+
+fn decode_padding(zeros: &[u8]) -> Result<Frame, DecodeError> {
+    match u16::try_from(zeros.len()) {
+        Ok(bytes) if zeros.iter().all(|byte| *byte == 0) => Ok(Frame::Padding { bytes }),
+        _ => Err(DecodeError::Malformed { what: "padding" }),
+    }
 }
 
 fn encode_hello(hello: &Hello) -> Result<HelloV1<'_>, EncodeError> {

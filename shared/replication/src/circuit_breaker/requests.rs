@@ -82,7 +82,7 @@ impl RequestBreaker {
         (self.state, self.fault) = (LINK_DOWN, Some(fault));
     }
 
-    /// The replication link completed a handshake.
+    /// The replication link completed a handshake, or its silence has ended.
     pub fn link_up(&mut self) {
         *self = Self::default();
     }

@@ -190,7 +190,8 @@ impl Transport {
         endpoint: &PeerEndpoint,
     ) -> Result<ConnectionError, ConnectionError> {
         let hello = hello(&self.cluster, self.own, VersionVector::new(), Purpose::Agree);
-        let (reader, mut writer, welcome) = dial(endpoint, hello, peer, self.dial_timeout).await?;
+        let wait = self.with_queue_allowance(peer, self.dial_timeout);
+        let (reader, mut writer, welcome) = dial(endpoint, hello, peer, wait).await?;
         if let Some(link) = self.links.get(&peer) {
             link.health().protocol = Some(welcome.protocol);
         }
@@ -227,6 +228,11 @@ impl Transport {
             Ok(_) => self.run_connection(peer, peer, reader, writer).await,
             Err(error) => error,
         }
+    }
+
+    /// Lengthens `limit` for the queue on the way to `peer`. Nothing measures the way to a witness.
+    fn with_queue_allowance(&self, peer: RegionId, limit: Duration) -> Duration {
+        self.links.get(&peer).map_or(limit, |link| link.with_queue_allowance(limit))
     }
 
     /// Checks that `peer` may still exchange packets.
@@ -269,8 +275,8 @@ impl Transport {
     async fn read(&self, peer: RegionId, mut reader: FrameReader) -> Result<(), ConnectionError> {
         self.send_to_driver(AgreementInput::Connections).await?;
         loop {
-            let Frame::Agreement(packet) = reader.read(PACKET_BYTES_MAX, self.silence_max).await?
-            else {
+            let silence_max = self.with_queue_allowance(peer, self.silence_max);
+            let Frame::Agreement(packet) = reader.read(PACKET_BYTES_MAX, silence_max).await? else {
                 return Err(ConnectionError::Unexpected { what: "expected a Raft message" });
             };
             self.check(peer)?;

@@ -13,7 +13,7 @@ use tombolo_replication::{
     LeaderFollower, Reconfiguration, TableDefinition, Takeover, majority, successor,
 };
 
-use super::{Homes, ROUND, WatchedTable};
+use super::{Homes, ROUND, WatchedTable, path_check};
 use crate::cluster::agreement::AgreementInput;
 use crate::host::clock::{monotonic_ms, ms};
 
@@ -61,6 +61,7 @@ impl Homes {
         if !replicas.is_fit(own) {
             return Vec::new();
         }
+        self.check_path(home, tables);
         let mut steps = Vec::new();
         let mut due = Vec::new();
         for watched in tables {
@@ -80,6 +81,8 @@ impl Homes {
         }
         let replies =
             if due.is_empty() { Vec::new() } else { replicas.poll(Some(home), ROUND).await };
+        // The home may have been heard during the poll.
+        due.retain(|(_, after_ms)| replicas.unfit_ms(home) >= *after_ms);
         for (watched, after_ms) in due {
             let suspects = self.suspects(&replies, after_ms);
             let reign = &watched.table.reign;
@@ -90,6 +93,14 @@ impl Homes {
             }
         }
         steps
+    }
+
+    fn check_path(&self, home: RegionId, tables: &[WatchedTable]) {
+        let Some(link) = self.replicas.links.get(&home) else { return };
+        let silence_ms = self.replicas.silence_ms(home);
+        for after_ms in tables.iter().filter_map(|it| self.failover_after_ms(it.settings)) {
+            path_check::begin_if_due(&link, silence_ms, after_ms);
+        }
     }
 
     /// Returns this region, and the peers that have found the suspect unfit for `after_ms`.

@@ -60,16 +60,22 @@ impl Replicas {
         }
     }
 
-    /// Returns the time for which a peer has been silent or impaired.
+    /// Returns the time for which a peer has been impaired, or silent beyond what the network explains.
     pub(crate) fn absent_ms(&self, region: RegionId) -> u64 {
-        let impaired = self.links.get(&region).and_then(|link| link.health().impairment());
-        self.silence_ms(region).max(impaired.map_or(0, |(_, lasted_ms)| lasted_ms))
+        let silence_ms = self.silence_ms(region);
+        let Some(link) = self.counted_link(region) else { return silence_ms };
+        let health = link.health();
+        let impaired_ms = health.impairment().map_or(0, |(_, lasted_ms)| lasted_ms);
+        health.unexplained_ms(silence_ms).max(impaired_ms)
     }
 
-    /// Returns the time for which a peer has been silent, impaired, or not connected both ways.
+    /// Returns the time for which a peer has been [absent](Self::absent_ms), or not connected both ways.
     pub(crate) fn unfit_ms(&self, region: RegionId) -> u64 {
-        let link = self.links.get(&region);
-        self.absent_ms(region).max(link.and_then(|it| it.health().disconnected_ms()).unwrap_or(0))
+        let disconnected_ms = self.links.get(&region).map_or(0, |link| {
+            let health = link.health();
+            health.unexplained_ms(health.disconnected_ms().unwrap_or(0))
+        });
+        self.absent_ms(region).max(disconnected_ms)
     }
 
     /// Probes the usable peers, and returns the replies of those that are fit.

@@ -1,7 +1,6 @@
 //! Operators inspect and pause a region's links, follow state transfers, and compare its data with the peers'.
 
 use tombolo_causality::{RegionId, ReplicaId};
-use tombolo_replication::clock_skew::WrongClock;
 use tombolo_replication::state_transfer::TransferProgress;
 use tombolo_storage::StorageError;
 
@@ -81,15 +80,11 @@ impl Cluster<'_> {
         };
         let silence_ms_max = clock::ms(self.0.settings.replication.silence_max);
         let mut status = link.status(view.vector(), silence_ms_max, bytes_after);
-        status.wrong_clock = status.clock_skew_ms.and_then(|skew_ms| self.wrong_clock(skew_ms));
+        let clocks = self.0.links.clocks();
+        status.clock_skew_ms = clocks.skew_ms(link.peer);
+        status.wrong_clock =
+            clocks.wrong_clock(link.peer, clock::ms(self.0.settings.leader.clock_skew_max));
         status
-    }
-
-    /// Returns the clock at fault, if any, when a peer's is ahead by `skew_ms`.
-    fn wrong_clock(self, skew_ms: i64) -> Option<WrongClock> {
-        let links = self.0.links.all().into_iter();
-        let all_ms: Vec<_> = links.filter_map(|link| link.health().clock_skew.ms()).collect();
-        WrongClock::find(skew_ms, &all_ms, clock::ms(self.0.settings().leader.clock_skew_max))
     }
 
     /// Returns the progress of the state transfer that `region` receives. A peer's is known only while it is

@@ -25,7 +25,10 @@ impl Peers<'_> {
     pub fn backlog(self, written: &VersionVector) -> Vec<Backlog> {
         let own = self.0.replica();
         let applied = (**self.0.data().view().vector()).clone();
-        let connected = self.connected(0);
+        // A load must not take a short silence for a sign that the line is free.
+        let links = self.0.links.all().into_iter();
+        let receiving = links.filter(|link| link.may_be_receiving(self.0.replicas.silence_ms_max));
+        let connected: Vec<_> = receiving.map(|link| link.peer).collect();
         let is_reachable = |dot: &Dot| connected.contains(&dot.replica.region);
         let mut writes: Vec<_> = written.dots().filter(is_reachable).collect();
         // Concurrent requests have different sessions. This region's latest change follows all that they wrote here.

@@ -84,7 +84,8 @@ impl ForwardClient {
         loop {
             let was_down = outage.borrow_and_update().is_some();
             let hello = hello(&self.cluster, self.own, VersionVector::new(), Purpose::Forward);
-            let dialled = dial(&self.link.endpoint, hello, self.link.peer, self.dial_timeout);
+            let wait = self.link.with_queue_allowance(self.dial_timeout);
+            let dialled = dial(&self.link.endpoint, hello, self.link.peer, wait);
             let dialled = tokio::select! {
                 biased;
                 closed = self.link.closed() => return Err(closed),

@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 
 use tombolo_protocol::{Forward, Forwarded};
 use tombolo_replication::circuit_breaker::{BreakerFault, Cause, RequestBreaker};
+use tombolo_replication::timeouts::PROGRESS_BYTES;
 
 use super::{ForwardError, ForwardReply, ForwardRequest, HEALTH_CHECK, INTERNAL_ERROR, UNKNOWN};
 use crate::host::clock::ms;
-use crate::peers::connection::PROGRESS_BYTES;
 use crate::peers::links::{Breakers, ForwardJob, ReplySlot, RequestPath};
 
 /// A connection is given up once its health check has taken this many times the limit for slowness.

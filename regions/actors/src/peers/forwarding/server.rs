@@ -141,7 +141,13 @@ impl ForwardServer {
     /// and the network must not deliver them long after their clients have gone on.
     async fn wait_for_cut(&self) {
         sleep(self.silence_max / 2).await;
-        wait_for_silence(&self.link).await;
+        // After an outage, the peer's direction may work again while this region's is still silent.
+        let mut inbound_silences = self.link.watch_inbound_silences();
+        tokio::select! {
+            biased;
+            () = wait_for_silence(&self.link) => {}
+            _ = inbound_silences.changed() => {}
+        }
     }
 
     /// Runs the handler on its thread. Returns false if that thread has ended.

@@ -194,6 +194,25 @@ async fn a_silent_link_ends_a_connection_on_which_nothing_arrives() {
 }
 
 #[actix_rt::test]
+async fn the_silence_of_the_peer_s_own_connection_ends_it_too() {
+    tokio::time::pause();
+    let region = |name| RegionId::new(name).unwrap();
+    let link = Links::plain(region("b")).add(region("a"), ("a".to_owned(), 1), None, false);
+    let (inbound, _outbox) = link.open_outbox(ReplicaId::new(region("a"), Incarnation(1)));
+    let handler: Arc<dyn ForwardHandler> = Arc::new(FixedSizeHandler(1));
+    let silence_max = Duration::from_secs(1);
+    let answering = ForwardServer { silence_max, ..server(Arc::clone(&link), &handler) };
+    let (near, _kept_open) = tokio::io::duplex(1 << 10);
+    let (read, write) = tokio::io::split(near);
+    let ended = answering.run(FrameReader::new(Box::new(read)), FrameWriter::new(Box::new(write)));
+    let mut ended = pin!(ended);
+    assert!(timeout(silence_max, &mut ended).await.is_err());
+    link.record_inbound_silence(inbound, true);
+    let ended = timeout(silence_max, ended).await;
+    assert!(matches!(ended, Ok(ConnectionError::Silent)), "{ended:?}");
+}
+
+#[actix_rt::test]
 async fn probes_pass_writes_that_wait() {
     with_peer(1, async |forwarder, _| {
         let mut task = Context::from_waker(Waker::noop());

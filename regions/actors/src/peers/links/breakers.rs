@@ -107,13 +107,13 @@ impl Breakers {
         }
     }
 
-    /// The replication connection completed its handshake.
+    /// The replication connection completed its handshake, or is heard again.
     pub(crate) fn link_up(&self) {
         self.update_both(RequestBreaker::link_up);
         self.record_link(None);
     }
 
-    /// The replication connection ended or could not be made.
+    /// The replication connection fell silent, ended or could not be made.
     pub(crate) fn link_down(&self, fault: &BreakerFault) {
         self.update_both(|breaker| breaker.link_down(fault.clone()));
         self.record_link(Some(fault));

@@ -1,20 +1,25 @@
 //! A link's health tells whether its peer is connected and heard, and what the last handshake showed.
 
-use tokio::sync::mpsc;
-use tombolo_causality::RegionId;
-use tombolo_protocol::Frame;
+use core::time::Duration;
+
+use tombolo_causality::{RegionId, ReplicaId};
 use tombolo_replication::acknowledgements::PeerContact;
 use tombolo_replication::circuit_breaker::BreakerState;
 use tombolo_replication::clock_skew::ClockSkew;
 use tombolo_replication::state_transfer::coordinator::STALL_MS_MAX;
+use tombolo_replication::timeouts;
 
 use super::Link;
+use super::inbound::OpenInbound;
 use super::status::StateChange;
 use crate::error::Impairment;
 use crate::host::clock::{monotonic_ms, wall_ms};
 
-/// The capacity of one peer's queue of control frames.
-const OUTBOX_FRAMES_MAX: usize = 256;
+/// The time after an outage until a dial that had begun in it gets through. TCP repeats its first packet once a second.
+const REDIAL_MS: u64 = 1_000;
+
+/// The time after a breaker has opened in which TCP usually repairs a loss.
+const REPAIR_MS: u64 = 3_000;
 
 #[derive(Debug)]
 pub(crate) struct LinkHealth {
@@ -36,12 +41,22 @@ pub(crate) struct LinkHealth {
     pub(crate) is_too_old: bool,
     /// The time at which the peer's identity check was answered, until it connects.
     pub(crate) identified_at_ms: Option<u64>,
+    /// The dials in a row that reached the peer's machine, and then timed out.
+    pub(crate) handshake_timeouts: u32,
+    /// True while the padding of the peer's latest connection is overdue.
+    pub(crate) is_padding_overdue: bool,
+    /// The end of the latest check of the path.
+    pub(crate) path_check_until_ms: u64,
+    /// The last time that such a check saw the end of an outage.
+    path_returned_ms: Option<u64>,
     /// The obstacles that the peer reports or that the connections show.
     pub(super) impairment: PeerImpairment,
     pub(super) state_change: StateChange,
-    /// The number and the send queue of the inbound connection.
-    outbox: Option<(u64, mpsc::Sender<Frame>)>,
-    connections: u64,
+    pub(super) inbound: Option<OpenInbound>,
+    /// The number of the latest inbound connection.
+    pub(super) connections: u64,
+    /// The replica that the peer's latest hello for replication has named.
+    pub(super) dialer: Option<ReplicaId>,
 }
 
 impl LinkHealth {
@@ -58,10 +73,15 @@ impl LinkHealth {
             protocol: None,
             is_too_old: false,
             identified_at_ms: None,
+            handshake_timeouts: 0,
+            is_padding_overdue: false,
+            path_check_until_ms: 0,
+            path_returned_ms: None,
             impairment: PeerImpairment::new(),
             state_change: StateChange::new(wall_ms()),
-            outbox: None,
+            inbound: None,
             connections: 0,
+            dialer: None,
         }
     }
 
@@ -74,20 +94,41 @@ impl LinkHealth {
         self.breaker.into()
     }
 
-    /// Returns true if an inbound connection is open.
+    /// Returns true if an inbound connection is open, and not silent.
     pub(crate) fn is_connected(&self) -> bool {
-        self.outbox.is_some()
+        self.inbound.as_ref().is_some_and(|inbound| !inbound.is_silent)
     }
 
-    /// Call this after either connection has begun or ended.
+    /// Call this after either connection has begun, fallen silent or ended.
     pub(crate) fn record_directions(&mut self) {
-        let is_two_way = self.is_connected() && self.breaker == BreakerState::Closed;
-        let since_ms = &mut self.impairment.disconnected_since_ms;
-        *since_ms = (!is_two_way).then(|| since_ms.unwrap_or_else(monotonic_ms));
+        let works = [self.is_connected(), self.breaker == BreakerState::Closed];
+        for (since_ms, works) in self.impairment.missing_since_ms.iter_mut().zip(works) {
+            *since_ms = (!works).then(|| since_ms.unwrap_or_else(monotonic_ms));
+        }
+    }
+
+    pub(crate) fn record_path_return(&mut self) {
+        self.path_returned_ms = Some(monotonic_ms());
+    }
+
+    fn queue_allowance_ms(&self) -> u64 {
+        timeouts::queue_allowance_ms(self.rtt_us.unwrap_or(0) / 1_000)
+    }
+
+    /// Returns the part of a silence or a disconnection that neither a queue nor an outage that has ended explains. A
+    /// queue closes no connection.
+    pub(crate) fn unexplained_ms(&self, lasted_ms: u64) -> u64 {
+        let allowance_ms = if self.inbound.is_some() { self.queue_allowance_ms() } else { 0 };
+        let since_return = |at_ms| monotonic_ms().saturating_sub(at_ms + REDIAL_MS);
+        lasted_ms
+            .saturating_sub(allowance_ms)
+            .min(self.path_returned_ms.map_or(u64::MAX, since_return))
     }
 
     /// A peer that connects anew after it said that it stops has restarted.
-    fn record_inbound_connection(&mut self) {
+    pub(super) fn record_inbound_connection(&mut self) {
+        self.identified_at_ms = None;
+        self.is_padding_overdue = false;
         self.impairment.notice.take_if(|notice| notice.impairment == Impairment::Stopping);
         self.record_directions();
     }
@@ -115,11 +156,17 @@ impl LinkHealth {
 
     /// Returns the time for which a direction has been missing, or `None` if both are connected.
     pub(crate) fn disconnected_ms(&self) -> Option<u64> {
-        self.impairment.disconnected_since_ms.map(|since| monotonic_ms().saturating_sub(since))
+        let since_ms = self.impairment.missing_since_ms.into_iter().flatten().min()?;
+        Some(monotonic_ms().saturating_sub(since_ms))
     }
 }
 
 impl Link {
+    /// Lengthens a time limit for the queue that the last round trip has shown.
+    pub(crate) fn with_queue_allowance(&self, limit: Duration) -> Duration {
+        limit + Duration::from_millis(self.health().queue_allowance_ms())
+    }
+
     /// Returns true if the peer is known to run: it is connected, or it answers with a release that is too old.
     pub(crate) fn is_peer_running(&self) -> bool {
         let is_dialled = !self.is_closed();
@@ -137,7 +184,18 @@ impl Link {
         heard && closed && !health.paused_by_peer && !self.is_closed()
     }
 
-    /// Returns true if the peer's log may still arrive: its connection is open, has just ended, or is only paused.
+    /// Returns true if the link is usable, or its connection is open and has been silent no longer than TCP may need
+    /// to repair a loss.
+    pub(crate) fn may_be_receiving(&self, silence_ms_max: u64) -> bool {
+        let is_repairing = {
+            let health = self.health();
+            let failed_ms = health.disconnected_ms().map(|ms| health.unexplained_ms(ms));
+            health.inbound.is_some() && failed_ms.is_some_and(|ms| ms < REPAIR_MS)
+        };
+        is_repairing || self.is_usable(silence_ms_max)
+    }
+
+    /// Returns true if the peer's log may still arrive: its connection works, has just failed, or is only paused.
     pub(crate) fn may_ship(&self) -> bool {
         let health = self.health();
         let has_just_ended = health.disconnected_ms().is_some_and(|ms| ms < STALL_MS_MAX);
@@ -150,39 +208,6 @@ impl Link {
         let theirs = self.health().sequencer;
         theirs.is_some_and(|theirs| (theirs == self.peer) != (ours == self.peer))
     }
-
-    /// Registers a new inbound connection in place of the previous one. Returns its number and its send
-    /// queue.
-    pub(crate) fn open_outbox(&self) -> (u64, mpsc::Receiver<Frame>) {
-        let (sender, receiver) = mpsc::channel(OUTBOX_FRAMES_MAX);
-        let mut health = self.health();
-        health.connections += 1;
-        health.identified_at_ms = None;
-        let connection = health.connections;
-        health.outbox = Some((connection, sender));
-        health.record_inbound_connection();
-        (connection, receiver)
-    }
-
-    /// Closes the inbound connection, if any.
-    pub(crate) fn close_inbound(&self) {
-        let (connection, _) = self.open_outbox();
-        self.close_outbox(connection);
-    }
-
-    pub(crate) fn close_outbox(&self, connection: u64) {
-        let mut health = self.health();
-        if health.outbox.as_ref().is_some_and(|(open, _)| *open == connection) {
-            health.outbox = None;
-            health.record_directions();
-        }
-    }
-
-    /// Queues a frame on the inbound connection. Returns false if there is none or its queue is full.
-    pub(crate) fn try_send(&self, frame: Frame) -> bool {
-        let outbox = self.health().outbox.as_ref().map(|(_, sender)| sender.clone());
-        outbox.is_some_and(|sender| sender.try_send(frame).is_ok())
-    }
 }
 
 /// A peer that is heard may still be unfit as a home: it says so, or only one of the two can dial.
@@ -190,8 +215,8 @@ impl Link {
 /// All times are monotonic ms.
 #[derive(Debug)]
 pub(super) struct PeerImpairment {
-    /// Set while the connection of either direction is missing.
-    disconnected_since_ms: Option<u64>,
+    /// For the inbound and the outbound connection, the time since which it is missing or silent.
+    missing_since_ms: [Option<u64>; 2],
     notice: Option<ImpairmentNotice>,
 }
 
@@ -205,6 +230,6 @@ struct ImpairmentNotice {
 
 impl PeerImpairment {
     pub(super) fn new() -> Self {
-        Self { disconnected_since_ms: Some(monotonic_ms()), notice: None }
+        Self { missing_since_ms: [Some(monotonic_ms()); 2], notice: None }
     }
 }

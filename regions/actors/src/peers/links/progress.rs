@@ -67,6 +67,7 @@ impl Link {
     /// Records the peer's welcome. Its vector is lower than before if it has lost its directory.
     pub(crate) fn record_welcome(&self, replica: ReplicaId, vector: &VersionVector) {
         self.record_handshake(vector);
+        self.close_inbound_of_other(replica);
         {
             let mut progress = self.progress();
             if progress.known.replica() != Some(replica) {

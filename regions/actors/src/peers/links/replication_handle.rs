@@ -18,6 +18,11 @@ pub(crate) struct Reconnect;
 #[rtype(result = "()")]
 pub(crate) struct PeerConnected;
 
+/// The peer has restarted, so a silent connection to it or a pending dial leads nowhere.
+#[derive(Debug, Message)]
+#[rtype(result = "()")]
+pub(crate) struct PeerRestarted;
+
 /// The address of a replication actor. Sending waits for mailbox capacity, and fails if the actor has
 /// stopped.
 #[derive(Clone, Debug)]
@@ -25,6 +30,7 @@ pub(crate) struct ReplicationHandle {
     pause_changed: Recipient<PauseChanged>,
     reconnect: Recipient<Reconnect>,
     peer_connected: Recipient<PeerConnected>,
+    peer_restarted: Recipient<PeerRestarted>,
 }
 
 impl ReplicationHandle {
@@ -33,12 +39,14 @@ impl ReplicationHandle {
         A: Actor<Context = Context<A>>
             + Handler<PauseChanged>
             + Handler<Reconnect>
-            + Handler<PeerConnected>,
+            + Handler<PeerConnected>
+            + Handler<PeerRestarted>,
     {
         Self {
             pause_changed: actor.clone().recipient(),
             reconnect: actor.clone().recipient(),
             peer_connected: actor.clone().recipient(),
+            peer_restarted: actor.clone().recipient(),
         }
     }
 
@@ -52,5 +60,9 @@ impl ReplicationHandle {
 
     pub(crate) async fn peer_connected(&self) -> Result<(), MailboxError> {
         self.peer_connected.send(PeerConnected).await
+    }
+
+    pub(crate) async fn peer_restarted(&self) -> Result<(), MailboxError> {
+        self.peer_restarted.send(PeerRestarted).await
     }
 }

@@ -9,6 +9,7 @@ use tombolo_replication::clock_skew::WrongClock;
 use super::{BreakerStatus, Link};
 use crate::error::Impairment;
 use crate::host::clock::{monotonic_ms, wall_ms};
+use crate::peers::connection::LARGE_PACKETS_LOST;
 
 /// The health of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,7 +120,9 @@ impl Link {
                 health.reason.clone().unwrap_or_else(|| "no messages from the peer".to_owned());
             (LinkState::Down, Some(reason))
         } else if health.disconnected_ms().is_some_and(|ms| ms > silence_ms_max) {
-            (LinkState::Down, Some(format!("{} cannot connect to this region", self.peer)))
+            let reason = format!("{} cannot connect to this region", self.peer);
+            let with_cause = || format!("{reason}: {LARGE_PACKETS_LOST}");
+            (LinkState::Down, Some(if health.is_padding_overdue { with_cause() } else { reason }))
         } else if inbound_lag_ms > LAGGING_MS {
             (
                 LinkState::Lagging,
@@ -147,8 +150,8 @@ impl Link {
             in_flight_bytes: traffic.in_flight_bytes,
             #[expect(clippy::cast_precision_loss, reason = "a round trip has few digits")]
             rtt_ms: health.rtt_us.map(|us| us as f64 / 1_000.0),
-            clock_skew_ms: health.clock_skew.ms(),
-            // The caller fills this in, because it needs all links.
+            // The caller fills these two in, because they need all links.
+            clock_skew_ms: None,
             wrong_clock: None,
             bytes_sent: traffic.bytes_sent,
             bytes_received: traffic.bytes_received,

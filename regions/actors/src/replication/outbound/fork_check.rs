@@ -63,7 +63,7 @@ impl OutboundConnection {
         }
         let vector = (**self.views.load().vector()).clone();
         let hello = hello(&self.cluster, self.own, vector, Purpose::History);
-        let wait = self.dial_timeout;
+        let wait = self.handshake_max();
         let mut client = HistoryClient::connect(&link.endpoint, hello, link.peer, wait).await?;
         let search = timeout(wait, client.find_divergence(&earlier, log));
         let (log, forked) = search.await.unwrap_or(Err(ConnectionError::Silent))?;

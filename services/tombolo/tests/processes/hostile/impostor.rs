@@ -76,6 +76,11 @@ pub(super) fn connect_as_b(region: &LocalRegion, purpose: Purpose) -> TcpStream 
     let hello = Hello { purpose, ..hello_of("tombolo", "b") };
     stream.write_all(&encode_frame(&Frame::Hello(hello)).unwrap()).unwrap();
     assert!(matches!(read_frame(&mut stream).unwrap(), Frame::Welcome(_)));
+    if purpose == Purpose::Replicate {
+        let padding = Frame::Padding { bytes: 0 };
+        stream.write_all(&encode_frame(&padding).unwrap()).unwrap();
+        assert_eq!(read_frame(&mut stream).unwrap(), padding);
+    }
     stream
 }
 

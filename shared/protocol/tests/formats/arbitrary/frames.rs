@@ -318,6 +318,7 @@ pub(crate) fn frame() -> impl Strategy<Value = Frame> {
         heartbeat,
         replica().prop_map(|replica| Frame::Sequencer { region: replica.region }),
         any::<bool>().prop_map(|is_held| Frame::CollectionHold { is_held }),
+        (0..300_u16).prop_map(|bytes| Frame::Padding { bytes }),
         acknowledge,
         table_frame(),
         member_frame(),

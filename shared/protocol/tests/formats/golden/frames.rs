@@ -283,6 +283,7 @@ pub(crate) fn all() -> Vec<(&'static str, Frame)> {
             Frame::Publication(Publication { channel: b"yjs/a/b".to_vec(), payload: vec![3] }),
         ),
         ("frame-collection-hold", Frame::CollectionHold { is_held: true }),
+        ("frame-padding", Frame::Padding { bytes: 3 }),
         ("frame-orderer", Frame::Sequencer { region: eu().region }),
         ("frame-acknowledge", Frame::Acknowledge { vector: vector(), echo: None }),
         (
