@@ -28,7 +28,7 @@ pub(crate) struct Put {
     /// The table's name.
     pub(crate) table: String,
     /// The item's key.
-    #[arg(required_unless_present = "from", conflicts_with = "from", requires = "value")]
+    #[arg(required_unless_present = "from", conflicts_with_all = ["from", "dry_run"], requires = "value")]
     pub(crate) key: Option<String>,
     /// The value as JSON; - reads it from standard input, @FILE from a file. A bounded counter takes
     /// {"floor":0,"value":100}.

@@ -134,6 +134,15 @@ fn a_dry_run_refuses_what_the_load_refuses_and_writes_nothing() {
 }
 
 #[test]
+fn a_dry_run_of_a_single_item_is_refused() {
+    let cluster = LocalCluster::start_alone(&|_| {});
+    let a = cluster.at("a");
+    a.define("notes", "register");
+    CliRun::with_input(a, &["put", "notes", "k", "1", "--dry-run"], "").expect(2);
+    a.call("GET", "/v1/tables/notes/items/k", None).expect(404);
+}
+
+#[test]
 fn a_dry_run_adds_up_the_writes_of_one_key() {
     let cluster = LocalCluster::start_alone(&|settings| settings.items.item_bytes_max = 2 << 20);
     let a = cluster.at("a");
