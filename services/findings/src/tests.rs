@@ -98,7 +98,8 @@ fn after(changes: &[(&str, &Value)]) -> String {
 #[test]
 fn a_link_without_large_packets_gets_advice_on_the_mtu() {
     let down = |breaker| json!({"state": "down", "breaker": breaker, "reason": "the path's MTU"});
-    let (undialled, unreached) = (down("open"), down("closed"));
+    let undialled = down("open");
+    let unreached = down("closed");
     for changes in [
         &[("/0/links/links/0", &undialled), ("/0/links/links/1", &undialled)][..],
         &[("/0/links/links/0", &undialled), ("/2/links/links/1", &undialled)],

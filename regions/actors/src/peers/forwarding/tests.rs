@@ -169,46 +169,49 @@ async fn a_request_that_comes_twice_is_not_done_twice() {
     assert!(ended.contains("duplicate request id"), "{ended}");
 }
 
-#[actix_rt::test]
-async fn a_silent_link_ends_a_connection_on_which_nothing_arrives() {
-    tokio::time::pause();
+const SILENCE_MAX: Duration = Duration::from_secs(1);
+
+/// Returns a link to `a`, and the server of a connection on which nothing arrives.
+fn idle_server() -> (Arc<Link>, impl Future<Output = ConnectionError>) {
     let region = |name| RegionId::new(name).unwrap();
     let link = Links::plain(region("b")).add(region("a"), ("a".to_owned(), 1), None, false);
     let handler: Arc<dyn ForwardHandler> = Arc::new(FixedSizeHandler(1));
-    let silence_max = Duration::from_secs(1);
-    let answering = ForwardServer { silence_max, ..server(Arc::clone(&link), &handler) };
-    let (near, _kept_open) = tokio::io::duplex(1 << 10);
-    let (read, write) = tokio::io::split(near);
-    let ended = answering.run(FrameReader::new(Box::new(read)), FrameWriter::new(Box::new(write)));
+    let answering =
+        ForwardServer { silence_max: SILENCE_MAX, ..server(Arc::clone(&link), &handler) };
+    let ended = async {
+        let (near, _kept_open) = tokio::io::duplex(1 << 10);
+        let (read, write) = tokio::io::split(near);
+        answering.run(FrameReader::new(Box::new(read)), FrameWriter::new(Box::new(write))).await
+    };
+    (link, ended)
+}
+
+#[actix_rt::test]
+async fn a_silent_link_ends_a_connection_on_which_nothing_arrives() {
+    tokio::time::pause();
+    let (link, ended) = idle_server();
     let mut ended = pin!(ended);
     let silent = BreakerFault::new(Cause::Silence, "silent");
     // The connection has just been heard, so only the other one is cut.
-    assert!(timeout(silence_max / 4, &mut ended).await.is_err());
+    assert!(timeout(SILENCE_MAX / 4, &mut ended).await.is_err());
     link.breakers.link_down(&silent);
-    assert!(timeout(silence_max, &mut ended).await.is_err());
+    assert!(timeout(SILENCE_MAX, &mut ended).await.is_err());
 
     link.breakers.link_up();
     link.breakers.link_down(&silent);
-    let ended = timeout(silence_max, ended).await;
+    let ended = timeout(SILENCE_MAX, ended).await;
     assert!(matches!(ended, Ok(ConnectionError::Silent)), "{ended:?}");
 }
 
 #[actix_rt::test]
-async fn the_silence_of_the_peer_s_own_connection_ends_it_too() {
+async fn the_silence_of_the_inbound_replication_connection_ends_it_too() {
     tokio::time::pause();
-    let region = |name| RegionId::new(name).unwrap();
-    let link = Links::plain(region("b")).add(region("a"), ("a".to_owned(), 1), None, false);
-    let (inbound, _outbox) = link.open_outbox(ReplicaId::new(region("a"), Incarnation(1)));
-    let handler: Arc<dyn ForwardHandler> = Arc::new(FixedSizeHandler(1));
-    let silence_max = Duration::from_secs(1);
-    let answering = ForwardServer { silence_max, ..server(Arc::clone(&link), &handler) };
-    let (near, _kept_open) = tokio::io::duplex(1 << 10);
-    let (read, write) = tokio::io::split(near);
-    let ended = answering.run(FrameReader::new(Box::new(read)), FrameWriter::new(Box::new(write)));
+    let (link, ended) = idle_server();
     let mut ended = pin!(ended);
-    assert!(timeout(silence_max, &mut ended).await.is_err());
+    let (inbound, _outbox) = link.open_outbox(ReplicaId::new(link.peer, Incarnation(1)));
+    assert!(timeout(SILENCE_MAX, &mut ended).await.is_err());
     link.record_inbound_silence(inbound, true);
-    let ended = timeout(silence_max, ended).await;
+    let ended = timeout(SILENCE_MAX, ended).await;
     assert!(matches!(ended, Ok(ConnectionError::Silent)), "{ended:?}");
 }
 
