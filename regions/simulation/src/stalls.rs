@@ -22,8 +22,10 @@ const BEHIND: RegionIndex = 2;
 
 /// The time in which a stall starts its transfer, with some to spare.
 const STALL_MS: u64 = 135_000;
-/// The time in which a cut ends its connections, or a repaired link gets new ones.
+/// The time in which the regions notice a cut, or a repaired link gets new connections.
 const RECONNECT_MS: u64 = 5_000;
+/// The time after which a region sends nothing more into a cut.
+const PAUSE_MS: u64 = 12_000;
 
 /// Starts three regions that have each written an item. Slow heartbeats keep the minutes cheap.
 fn start(prepare: impl Fn(RegionIndex, &mut Settings)) -> Cluster {
@@ -66,7 +68,7 @@ fn fall_behind(short: RegionIndex, dialler: RegionIndex, listener: RegionIndex) 
         }
     });
     cluster.set_cuts(|from, _| from == BEHIND);
-    cluster.wait(RECONNECT_MS);
+    cluster.wait(PAUSE_MS);
     outrun_short_journal(&mut cluster);
     // The author returns first, or the region would turn to the relay at once.
     cluster.set_cuts(|from, to| (from, to) == (RELAY, BEHIND));
@@ -154,6 +156,8 @@ fn a_change_that_was_held_back_past_a_collection_reaches_all_regions() {
     cluster.put([LOST], 1);
     cluster.wait_until(|cluster| cluster.regions[HOLDER].metrics().held_back_bytes.get() > 0);
     cluster.crash(LOST, &WorldPlan::single(1, 1));
+    // The copy of the change that waits at the cut is lost with its machine.
+    cluster.bar(LOST, SEQUENCER);
     // These writes fill the batch of that dependency, so the holder applies the change before any later horizon.
     cluster.put([SEQUENCER; 20], 1);
     cluster.wait(RECONNECT_MS);
