@@ -10,7 +10,7 @@ use super::collation::{TYPES, ValueList};
 use super::condition::{Condition, Term, Test};
 use super::error::{excerpt, place};
 use super::field_tree::{FieldTree, WHOLE};
-use super::pattern::{Pattern, PlainText, fold_regex};
+use super::pattern::{Pattern, PlainText, fold_regex, widen_regex};
 use super::{Dialect, SelectorError, SelectorFault};
 use crate::json::{members, parts, string};
 
@@ -256,9 +256,11 @@ impl SelectorParser {
             let cause = "too many capturing groups; begin them with (?: instead";
             return Err(self.bad_argument("$regex", cause.to_owned()));
         }
-        // Folding can turn a range upside down. Such a pattern ignores case only in ASCII.
-        let folded = fold_regex(pattern)
-            .and_then(|folded| RegexBuilder::new(&folded).size_limit(REGEX_BYTES_MAX).build().ok());
+        // Widening can exceed the size limit, and folding can turn a range upside down. The pattern then does without.
+        let build = |text: &str| RegexBuilder::new(text).size_limit(REGEX_BYTES_MAX).build().ok();
+        let widen = |text: &str| build(&widen_regex(text)?);
+        let regex = widen(pattern).unwrap_or(regex);
+        let folded = fold_regex(pattern).and_then(|text| widen(&text).or_else(|| build(&text)));
         Ok(Pattern::Regex { regex, folded, steps_per_byte })
     }
 

@@ -11,6 +11,10 @@ use super::collation::characters;
 use super::steps::{Metered, Steps};
 
 const IGNORE_CASE: &str = "(?i)";
+/// The combining dot that follows `i` in the lower case of `İ`.
+const DOT_ABOVE: char = '\u{307}';
+/// The letters whose cases [`fold_letter`] keeps apart. U+212A is the Kelvin sign.
+const SPECIAL_CASES: [&str; 4] = ["iIıİ", "sSſ", "kK\u{212a}", "ßẞ"];
 
 /// The argument of `$regex`.
 pub(super) enum Pattern {
@@ -84,7 +88,7 @@ impl PlainText {
                 _ => text.push(next),
             }
         }
-        let text = if ignores_case { fold(&text) } else { text };
+        let text = if ignores_case { without_dots(fold(&text), &text) } else { text };
         Some(Self { ignores_case, text, at_start, at_end })
     }
 
@@ -92,7 +96,7 @@ impl PlainText {
         let mut text = Cow::Borrowed(text);
         if self.ignores_case {
             steps.spend(if text.is_ascii() { text.len() / 8 } else { text.len() })?;
-            text = fold(&text).into();
+            text = without_dots(fold(&text), &self.text).into();
         }
         Ok(match (self.at_start, self.at_end) {
             (true, true) => text == self.text,
@@ -132,6 +136,20 @@ fn fold(text: &str) -> String {
     text.chars().flat_map(fold_fully).collect()
 }
 
+/// Makes `İ` equal to `i` in a folded text, as `I` and `ı` are. A search for the dot itself keeps the dots.
+fn without_dots(folded: String, sought: &str) -> String {
+    if sought.starts_with(DOT_ABOVE) || !folded.contains(DOT_ABOVE) {
+        return folded;
+    }
+    let mut kept = String::with_capacity(folded.len());
+    for letter in folded.chars() {
+        if letter != DOT_ABOVE || !kept.ends_with('i') {
+            kept.push(letter);
+        }
+    }
+    kept
+}
+
 fn fold_fully(letter: char) -> impl Iterator<Item = char> {
     letter.to_lowercase().flat_map(char::to_uppercase).flat_map(char::to_lowercase)
 }
@@ -147,8 +165,49 @@ fn fold_letter(letter: char) -> char {
 
 /// Returns `pattern` with its letters folded, if it ignores case throughout and has letters beyond ASCII.
 pub(super) fn fold_regex(pattern: &str) -> Option<String> {
-    let ignores_case = pattern.trim_start_matches('^').starts_with(IGNORE_CASE);
     let has_letters = pattern.chars().any(|letter| !letter.is_ascii() && letter.is_alphabetic());
-    (ignores_case && has_letters && !pattern.contains("(?-"))
-        .then(|| pattern.chars().map(fold_letter).collect())
+    (ignores_case(pattern) && has_letters).then(|| pattern.chars().map(fold_letter).collect())
+}
+
+/// Returns `pattern` with all [cases](SPECIAL_CASES) of its letters, if it ignores case throughout: `i` becomes
+/// `[iIıİ]`. Ranges, negated classes and escapes keep their meaning.
+pub(super) fn widen_regex(pattern: &str) -> Option<String> {
+    if !ignores_case(pattern) {
+        return None;
+    }
+    let mut widened = String::new();
+    // The text that opened the current class.
+    let mut class = None;
+    let mut rest = pattern;
+    while let Some(next) = rest.chars().next() {
+        let through = |ends: &[char]| rest.find(ends).map_or(rest.len(), |at| at + 1);
+        let length = match (next, class) {
+            ('\\', _) => rest.chars().take(2).map(char::len_utf8).sum(),
+            ('(', None) if rest.starts_with("(?") => through(&[':', ')', '>']),
+            ('{', None) => through(&['}']),
+            ('[', None) => {
+                class = ["[^]", "[^", "[]", "["].into_iter().find(|start| rest.starts_with(start));
+                class.map_or(1, str::len)
+            }
+            ('[', Some(_)) => through(&[']']),
+            (']', _) => {
+                class = None;
+                1
+            }
+            _ => next.len_utf8(),
+        };
+        let (token, after) = rest.split_at(length);
+        let is_in_range = widened.ends_with('-') || after.starts_with('-');
+        match (SPECIAL_CASES.into_iter().find(|cases| cases.contains(next)), class) {
+            (Some(cases), None) => widened.extend(["[", cases, "]"]),
+            (Some(cases), Some("[" | "[]")) if !is_in_range => widened.push_str(cases),
+            _ => widened.push_str(token),
+        }
+        rest = after;
+    }
+    Some(widened)
+}
+
+fn ignores_case(pattern: &str) -> bool {
+    pattern.trim_start_matches('^').starts_with(IGNORE_CASE) && !pattern.contains("(?-")
 }

@@ -139,6 +139,50 @@ fn a_search_ignores_case_in_all_scripts() {
 }
 
 #[test]
+fn a_search_takes_dotted_and_dotless_i_for_one_letter() {
+    let spellings = ["izmir", "İzmir", "İZMİR", "IZMIR", "ızmır"];
+    for typed in spellings {
+        for form in ["(?i)#", "(?i)^#", "^(?i)#$", "(?i)^(?:#|van)$", r"(?i)(?P<city>#)\s*"] {
+            let pattern = form.replace('#', typed);
+            for stored in spellings {
+                assert!(finds(&pattern, stored), "{pattern} in {stored}");
+                assert_eq!(finds(&pattern.replace("(?i)", ""), stored), typed == stored);
+            }
+        }
+    }
+    // Most programs lower `İ` to `i` and a combining dot.
+    for lowered in ["i\u{307}zmir", "I\u{307}ZMI\u{307}R"] {
+        assert!(finds("(?i)^İzmir$", lowered) && finds("(?i)^izmir$", lowered));
+        assert!(finds(&format!("(?i)^{lowered}$"), "İzmir") && finds("(?i)\u{307}z", lowered));
+    }
+    assert!(finds("(?i)ali$", "ALİ") && !finds("(?i)^zubr$", "z\u{307}ubr"));
+}
+
+#[test]
+fn a_regular_expression_finds_every_case_of_its_letters() {
+    for (pattern, text) in [
+        ("(?i)^şişli|x", "ŞİŞLİ"),
+        ("(?i)^ığdır+$", "IĞDIR"),
+        ("(?i)^[a-zçğıöşü]+$", "ÇEŞMELİ"),
+        ("(?i)^[]i]{2}[[:digit:]]-i-$", "]İ7-İ-"),
+        (r"(?i)\b{start}a[^,]\[i\s(?s:i)", "ab[İ İ"),
+        ("(?i)straße|x", "STRAẞE"),
+        ("(?i)^5 k+ s$", "5 \u{212a} ſ"),
+        ("(?i)οδός|x", "ΟΔΌΣ"),
+    ] {
+        assert!(finds(pattern, text), "{pattern} in {text}");
+    }
+}
+
+#[test]
+fn ranges_and_negated_classes_gain_no_letters() {
+    for pattern in [r"(?i)^\w$", "(?i)^[a-z]$", "(?i)^[a-i]$", "(?i)^[i-k]$", "(?i)(?-i)i"] {
+        assert!(finds(pattern, "i") && !finds(pattern, "İ") && !finds(pattern, "ı"), "{pattern}");
+    }
+    assert!(finds("(?i)^[^i]$", "İ") && !finds("(?i)^[ı-ž]$", "z"));
+}
+
+#[test]
 fn plain_text_matches_what_its_regular_expression_would() {
     let pieces = ["", "^", "$", "(?i)", "a", "B", r"\.", r"\$", r"\\", r"\<", r"\n", "]", "}", "."];
     let texts = ["", "a", "A", "ab", "Ba", "a.", "$", "a$", "\\", "a\n", "<", "]}", "a]"];
