@@ -7,6 +7,7 @@ use tombolo_replication::KeyError;
 
 use crate::TextPosition;
 use crate::members::excerpt;
+use crate::quoting::NO_QUOTING;
 use crate::unsupported::UnsupportedFormat;
 
 /// The failure of a file, with its name. The name may be "standard input".
@@ -209,15 +210,22 @@ pub enum FileFault {
     #[error("invalid JSON in the column {column:?}: {fault}")]
     Cell { column: String, fault: JsonFault },
     /// A quote that encloses the rest of the file.
-    #[error("a quote in this row is never closed")]
+    #[error("a quote in this row is never closed; {NO_QUOTING}")]
     OpenQuote,
+    /// `"Live` in one row of TSV, and `Mix 12"` in a later one.
+    #[error(
+        "quotes join several lines that could each be a row; pass --quoting none to load them as \
+         rows, or --quoting csv to load them as one"
+    )]
+    JoinedRows,
     /// `"5\"",`
     #[error(
-        "text after a closing quote; write a quote within a cell twice (\"\"), not with a backslash"
+        "text after a closing quote; write a quote within a cell twice (\"\"), not with a backslash; \
+         {NO_QUOTING}"
     )]
     TextAfterQuote,
     /// `a, "b"`
-    #[error("spaces before a quote; a quote must be the first character of its cell")]
+    #[error("spaces before a quote; a quote must be the first character of its cell; {NO_QUOTING}")]
     SpacesBeforeQuote,
     /// A table that a command has printed for people.
     #[error("cannot load the table output of a command; create the file with `tombolo export`")]

@@ -7,6 +7,7 @@ use crate::cell::JSON_SUFFIX;
 use crate::fault::{FileFault, LocatedFault};
 use crate::key_fields::segments;
 use crate::position::TextPosition;
+use crate::quoting::Quoting;
 use crate::rows::{self, LeadingRow};
 
 const SEPARATORS: [u8; 4] = *b",;\t|";
@@ -30,12 +31,12 @@ struct Split {
 impl HeaderPosition {
     /// Searches `text`, the beginning of a table. If no row has the column `key`, it returns the likeliest
     /// header, whose columns an error can offer.
-    pub(crate) fn find(text: &[u8], key: &str) -> Result<Self, LocatedFault> {
+    pub(crate) fn find(text: &[u8], key: &str, quoting: Quoting) -> Result<Self, LocatedFault> {
         let declared = declared_separator(text);
         let splits: Vec<_> = (declared.as_ref().map_or(&SEPARATORS[..], core::slice::from_ref))
             .iter()
             .map(|&separator| {
-                let rows = rows::leading(text, separator).skip(declared.is_some().into());
+                let rows = rows::leading(text, separator, quoting).skip(declared.is_some().into());
                 Split { separator, rows: rows.collect() }
             })
             .collect();

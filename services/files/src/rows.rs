@@ -11,6 +11,7 @@ use csv::{ReaderBuilder, StringRecord};
 
 use crate::fault::{FileFault, LocatedFault};
 use crate::position::TextPosition;
+use crate::quoting::{NO_QUOTING, Quoting};
 
 /// The longest row: more than any region takes.
 const ROW_BYTES_MAX: usize = 64 << 20;
@@ -29,9 +30,9 @@ pub(crate) struct CsvRows<R> {
 
 impl<R: Read> CsvRows<R> {
     /// The rows of `text`, whose first line has the number `line` in the file.
-    pub(crate) fn new(text: BufReader<R>, separator: u8, line: u64) -> Self {
-        let text = LineTracker::new(text.chain(END.as_bytes()), separator, line);
-        let reader = reader(separator).from_reader(text);
+    pub(crate) fn new(text: BufReader<R>, separator: u8, quoting: Quoting, line: u64) -> Self {
+        let text = LineTracker::new(text.chain(END.as_bytes()), separator, quoting, line);
+        let reader = reader(separator, quoting).from_reader(text);
         Self { reader, row: StringRecord::new(), quoted: Vec::new(), row_bytes_max: ROW_BYTES_MAX }
     }
 
@@ -70,6 +71,16 @@ impl<R: Read> CsvRows<R> {
         &self.row
     }
 
+    /// Returns true if any cell of the row stands in quotes.
+    pub(crate) fn has_quotes(&self) -> bool {
+        !self.quoted.is_empty()
+    }
+
+    /// Each cell of the row, and whether it stands in quotes.
+    pub(crate) fn marked_cells(&self) -> Vec<(&str, bool)> {
+        self.row.iter().enumerate().map(|(index, cell)| (cell, self.is_quoted(index))).collect()
+    }
+
     /// Returns true if the cell with this index stands in quotes.
     pub(crate) fn is_quoted(&self, index: usize) -> bool {
         self.quoted.binary_search(&index).is_ok()
@@ -85,8 +96,12 @@ pub(crate) struct LeadingRow {
 }
 
 /// The rows of a table that begins with `text`. Nothing is checked: the full read reports faults.
-pub(crate) fn leading(text: &[u8], separator: u8) -> impl Iterator<Item = LeadingRow> {
-    let rows = reader(separator).from_reader(text).into_byte_records();
+pub(crate) fn leading(
+    text: &[u8],
+    separator: u8,
+    quoting: Quoting,
+) -> impl Iterator<Item = LeadingRow> {
+    let rows = reader(separator, quoting).from_reader(text).into_byte_records();
     rows.map_while(move |row| {
         let row = row.ok()?;
         // The parser counts the line breaks before a row as its beginning.
@@ -97,9 +112,9 @@ pub(crate) fn leading(text: &[u8], separator: u8) -> impl Iterator<Item = Leadin
     })
 }
 
-fn reader(separator: u8) -> ReaderBuilder {
+fn reader(separator: u8, quoting: Quoting) -> ReaderBuilder {
     let mut builder = ReaderBuilder::new();
-    builder.delimiter(separator).has_headers(false).flexible(true);
+    builder.delimiter(separator).quoting(quoting != Quoting::Off).has_headers(false).flexible(true);
     builder
 }
 
@@ -116,6 +131,7 @@ struct LineTracker<R> {
     last: u8,
     /// Offset and number of each line that is not empty.
     lines: VecDeque<(u64, u64)>,
+    quoting: Quoting,
     quotes: Quotes,
 }
 
@@ -175,10 +191,19 @@ impl Quotes {
 }
 
 impl<R: Read> LineTracker<R> {
-    fn new(inner: R, separator: u8, line: u64) -> Self {
+    fn new(inner: R, separator: u8, quoting: Quoting, line: u64) -> Self {
         let opened = VecDeque::new();
         let quotes = Quotes { separator, cell: CellState::Begins, index: 0, opened, fault: None };
-        Self { inner, left: 0, bytes: 0, line, last: b'\n', lines: VecDeque::new(), quotes }
+        Self {
+            inner,
+            left: 0,
+            bytes: 0,
+            line,
+            last: b'\n',
+            lines: VecDeque::new(),
+            quoting,
+            quotes,
+        }
     }
 
     /// The first line that is not empty and begins at this offset or later.
@@ -191,7 +216,9 @@ impl<R: Read> LineTracker<R> {
 
     fn scan(&mut self, bytes: &[u8]) {
         for byte in bytes {
-            self.quotes.scan(*byte, self.bytes);
+            if self.quoting != Quoting::Off {
+                self.quotes.scan(*byte, self.bytes);
+            }
             let is_break = matches!(byte, b'\r' | b'\n');
             if !is_break && matches!(self.last, b'\r' | b'\n') {
                 self.lines.push_back((self.bytes, self.line));
@@ -209,7 +236,11 @@ impl<R: Read> LineTracker<R> {
 impl<R: Read> Read for LineTracker<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.left == 0 {
-            return Err(io::Error::other(FileFault::TooLong { bytes_max: ROW_BYTES_MAX }));
+            let mut fault = FileFault::TooLong { bytes_max: ROW_BYTES_MAX };
+            if matches!(self.quotes.cell, CellState::Quoted) {
+                fault = FileFault::Advised { fault: Box::new(fault), advice: NO_QUOTING };
+            }
+            return Err(io::Error::other(fault));
         }
         let capacity = buffer.len().min(self.left);
         let read = self.inner.read(&mut buffer[..capacity])?;
@@ -224,7 +255,8 @@ mod tests {
     use super::*;
 
     fn rows(text: impl Read, row_bytes_max: usize) -> Result<Vec<(u64, String)>, String> {
-        let mut rows = CsvRows { row_bytes_max, ..CsvRows::new(BufReader::new(text), b',', 1) };
+        let rows = CsvRows::new(BufReader::new(text), b',', Quoting::Assumed, 1);
+        let mut rows = CsvRows { row_bytes_max, ..rows };
         let mut read = Vec::new();
         while let Some(at) = rows.advance().map_err(|error| error.to_string())? {
             read.push((at.line, rows.cells().iter().collect::<Vec<_>>().join("|")));
@@ -246,7 +278,10 @@ mod tests {
     fn a_quote_that_is_never_closed_is_found() {
         for text in ["a\n\"b\nc\nd", "a\nx,\"b\nc\n"] {
             let refused = rows(text.as_bytes(), 1_000).unwrap_err();
-            assert_eq!(refused, "line 2: a quote in this row is never closed");
+            assert_eq!(
+                refused,
+                format!("line 2: a quote in this row is never closed; {NO_QUOTING}")
+            );
         }
     }
 
@@ -275,5 +310,6 @@ mod tests {
         let endless = (&b"a\n\""[..]).chain(io::repeat(b'b'));
         let refused = rows(endless, 20_000).unwrap_err();
         assert!(refused.starts_with("line 2: the entry exceeds "), "{refused}");
+        assert!(refused.ends_with(NO_QUOTING), "{refused}");
     }
 }

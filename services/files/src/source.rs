@@ -22,6 +22,7 @@ use crate::json_reader::RECORD_SEPARATOR;
 use crate::layout::FileLayout;
 use crate::omissions::Omissions;
 use crate::position::TextPosition;
+use crate::quoting::Quoting;
 use crate::stores::ForeignStore;
 use crate::table::{Cells, CsvTable};
 use crate::text::{DecodingReader, Detection};
@@ -51,6 +52,8 @@ pub struct ReadOptions {
     pub encoding: Option<&'static Encoding>,
     /// The typing of the cells of a table.
     pub cells: Cells,
+    /// The meaning of quotes in a table.
+    pub quoting: Quoting,
 }
 
 /// An open file of items.
@@ -171,7 +174,7 @@ impl ItemFile {
     }
 
     fn form(&self) -> Result<ItemReader<FileText<'_>>, LocatedFault> {
-        let ReadOptions { key, cells, .. } = &self.options;
+        let ReadOptions { key, cells, quoting, .. } = &self.options;
         let text = self.text()?;
         if self.is_json(text.buffer()) {
             let layout = match self.layout.get() {
@@ -186,9 +189,9 @@ impl ItemFile {
             [name] => name,
             _ => return Err(FileFault::SeveralKeyColumns.at(TextPosition::line(1))),
         };
-        let table = CsvTable::new(text, key, *cells)?;
+        let table = CsvTable::new(text, key, *cells, *quoting)?;
         let cells = *self.cells.get_or_init(|| table.typing());
-        Ok(ItemReader::Table(Box::new(CsvTable::new(self.text()?, key, cells)?)))
+        Ok(ItemReader::Table(Box::new(CsvTable::new(self.text()?, key, cells, *quoting)?)))
     }
 
     /// The text from its start, with the buffer filled.

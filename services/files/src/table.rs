@@ -15,6 +15,7 @@ use crate::header::{HeaderPosition, key_index};
 use crate::item::{FileItem, ItemContent, RowForm, key_text};
 use crate::members::{JsonMembers, quoted};
 use crate::position::TextPosition;
+use crate::quoting::{NO_QUOTING, Quoting, QuotingCheck};
 use crate::rows::CsvRows;
 use crate::seen_keys::SeenKeys;
 
@@ -29,6 +30,8 @@ pub(crate) struct CsvTable<R> {
     keys: SeenKeys,
     form: RowForm,
     cells: Cells,
+    /// `None` if the user has named the quoting.
+    check: Option<QuotingCheck>,
 }
 
 /// The typing of plain cells.
@@ -65,16 +68,22 @@ impl<R: Read> CsvTable<R> {
         mut text: BufReader<R>,
         key: &str,
         cells: Cells,
+        quoting: Quoting,
     ) -> Result<Self, LocatedFault> {
-        let header = HeaderPosition::find(text.buffer(), key)?;
+        let header = HeaderPosition::find(text.buffer(), key, quoting)?;
         text.consume(header.offset);
-        let mut rows = CsvRows::new(text, header.separator, header.line);
+        let mut rows = CsvRows::new(text, header.separator, quoting, header.line);
         let at = rows.advance()?.unwrap_or(TextPosition::START);
         let names: Vec<_> = rows.cells().iter().map(|name| name.trim().to_owned()).collect();
         let columns = columns(&names, key, cells).map_err(|fault| fault.at(at))?;
         let keys = SeenKeys::default();
         let form = RowForm::default();
-        Ok(Self { header, rows, columns, keys, form, cells })
+        let check = (quoting == Quoting::Assumed).then(|| {
+            let mut check = QuotingCheck::new(header.separator, &names);
+            check.observe_header(&rows.marked_cells(), at);
+            check
+        });
+        Ok(Self { header, rows, columns, keys, form, cells, check })
     }
 
     /// The typing that the whole table calls for. If it leaves any number bare, its quotes mark texts.
@@ -91,6 +100,9 @@ impl<R: Read> CsvTable<R> {
 
     pub(crate) fn next_item(&mut self) -> Result<Option<FileItem>, LocatedFault> {
         while let Some(at) = self.rows.advance()? {
+            if let Some(check) = self.check.as_mut().filter(|_| self.rows.has_quotes()) {
+                check.observe(&self.rows.marked_cells(), at);
+            }
             if self.rows.cells().iter().any(|cell| !cell.trim().is_empty()) {
                 let (key, members, expiry) = self.members().map_err(|fault| fault.at(at))?;
                 self.keys.insert(&key, at)?;
@@ -99,6 +111,7 @@ impl<R: Read> CsvTable<R> {
                 return Ok(Some(FileItem { expiry, ..item }));
             }
         }
+        self.check.as_ref().map_or(Ok(()), QuotingCheck::finish)?;
         Ok(None)
     }
 
@@ -118,6 +131,7 @@ impl<R: Read> CsvTable<R> {
             has_title.then(|| format!("the header is on line {line}; the rows above are skipped")),
             typed("numbers and strings are mixed", |seen| seen.numbers && seen.texts),
             typed("quoted cells were read as numbers", |seen| seen.quoted_numbers),
+            self.check.as_ref().and_then(QuotingCheck::note),
             self.keys.note(),
         ];
         notes.into_iter().flatten().collect()
@@ -127,7 +141,12 @@ impl<R: Read> CsvTable<R> {
     fn members(&mut self) -> Result<(String, JsonMembers, ItemExpiry), FileFault> {
         let cells = self.rows.cells();
         if cells.len() != self.columns.len() {
-            return Err(FileFault::Ragged { cells: cells.len(), columns: self.columns.len() });
+            let fault = FileFault::Ragged { cells: cells.len(), columns: self.columns.len() };
+            let separator = char::from(self.header.separator);
+            if self.check.is_some() && cells.as_slice().contains([separator, '\r', '\n']) {
+                return Err(FileFault::Advised { fault: Box::new(fault), advice: NO_QUOTING });
+            }
+            return Err(fault);
         }
         let mut key = String::new();
         let mut expiry = ItemExpiry::Unnamed;

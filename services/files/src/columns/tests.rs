@@ -29,7 +29,7 @@ fn exported(items: &[FileItem], separator: u8) -> String {
 fn loaded(table: &str, cells: Cells) -> Vec<FileItem> {
     let mut text = BufReader::new(table.as_bytes());
     std::io::BufRead::fill_buf(&mut text).unwrap();
-    let mut table = CsvTable::new(text, "key", cells).unwrap();
+    let mut table = CsvTable::new(text, "key", cells, crate::Quoting::Assumed).unwrap();
     core::iter::from_fn(|| table.next_item().unwrap()).collect()
 }
 

@@ -10,6 +10,7 @@ const OPTIONS: ReadOptions = ReadOptions {
     keeps_revisions: false,
     encoding: None,
     cells: Cells::Inferred,
+    quoting: Quoting::Assumed,
 };
 
 /// Loads a file with this name. Returns its items and any error.

@@ -8,7 +8,7 @@ fn open<'a>(text: &'a str, key: &str, cells: Cells) -> Result<CsvTable<&'a [u8]>
     let table = |cells| {
         let mut text = BufReader::new(text.as_bytes());
         io::BufRead::fill_buf(&mut text).unwrap();
-        CsvTable::new(text, key, cells)
+        CsvTable::new(text, key, cells, Quoting::Assumed)
     };
     table(table(cells)?.typing())
 }
@@ -201,4 +201,102 @@ fn names_ignore_case_and_the_separator_may_be_declared() {
     );
     assert_eq!(items("Key,key,a\nx,ann,1\n"), [r#"{"key":"ann","value":{"Key":"x","a":1}}"#]);
     assert!(refused("Key,KEY,a\n").contains("has no column \"key\""));
+}
+
+/// Returns the values and the notes of a table whose key is in the first column.
+fn load(text: &str, quoting: Quoting) -> Result<(Vec<String>, Vec<String>), String> {
+    let key = if text.starts_with("key") { "key" } else { "id" };
+    let mut text = BufReader::new(text.as_bytes());
+    io::BufRead::fill_buf(&mut text).unwrap();
+    let mut table =
+        CsvTable::new(text, key, Cells::Texts, quoting).map_err(|error| error.to_string())?;
+    let mut values = Vec::new();
+    while let Some(item) = table.next_item().map_err(|error| error.to_string())? {
+        let item: serde_json::Value = serde_json::from_str(item.to_json().as_str()).unwrap();
+        values.push(item["value"]["title"].as_str().unwrap().to_owned());
+    }
+    Ok((values, table.notes()))
+}
+
+/// Writes each title as it is into a row of TSV.
+fn tsv(titles: &[&str]) -> String {
+    let rows = titles.iter().enumerate().map(|(id, title)| format!("{id}\t{title}\t1981\n"));
+    core::iter::once("id\ttitle\tyear\n".to_owned()).chain(rows).collect()
+}
+
+#[test]
+fn tsv_with_a_stray_quote_is_refused_and_loads_without_quoting() {
+    for (titles, fault) in [
+        (&["a", "\"Live", "b", "Mix 12\"", "c"][..], "quotes join several lines"),
+        (&["a", "\"", "\""], "quotes join several lines"),
+        (&["a", "\"Live\" at the harbour"], "text after a closing quote"),
+        (&["a", "\"Live", "The \"Best\""], "text after a closing quote"),
+        (&["a", " \"Live\""], "spaces before a quote"),
+        (&["a", "\"Live"], "a quote in this row is never closed"),
+    ] {
+        for end in ["\n", "\r\n", "\r", "\n\n"] {
+            let text = tsv(titles).replace('\n', end);
+            let refused = load(&text, Quoting::Assumed).unwrap_err();
+            let line = if end == "\n\n" { 5 } else { 3 };
+            assert!(refused.starts_with(&format!("line {line}: {fault}")), "{refused}");
+            assert!(refused.contains("pass --quoting none"), "{refused}");
+            let (loaded, notes) = load(text.trim_end(), Quoting::Off).unwrap();
+            assert_eq!(loaded, titles);
+            assert_eq!(notes, [""; 0]);
+        }
+    }
+}
+
+#[test]
+fn stray_quotes_in_other_places_name_the_option() {
+    for text in [
+        "id\ttitle\tsize\n1\t\"Live\t12\"\n",
+        "id\ttitle\tsize\n1\t\"Live\t7\n2\tMix\t12\"\n",
+        "id\ttitle\t\"size\n1\tMix\t12\"\n",
+        "id,title\n1,\"Live\" at the harbour\n",
+    ] {
+        let refused = load(text, Quoting::Assumed).unwrap_err();
+        assert!(refused.contains("pass --quoting none"), "{text}: {refused}");
+        assert_eq!(load(text, Quoting::Off).unwrap().0.len(), text.lines().count() - 1);
+    }
+}
+
+#[test]
+fn quoted_tsv_keeps_tabs_and_line_breaks_in_its_cells() {
+    for title in ["a\tb", "a\nb", "a\tb\r\nc", "a\n", "\"Live\" at the harbour"] {
+        let text = tsv(&["\"Bern, CH\"", &format!("\"{}\"", title.replace('"', "\"\""))]);
+        let titles = vec!["Bern, CH".to_owned(), title.to_owned()];
+        assert_eq!(load(&text, Quoting::Assumed), Ok((titles, vec![])));
+    }
+}
+
+#[test]
+fn lines_that_could_be_rows_stay_one_cell_with_a_note_where_quoting_is_likely() {
+    let doubtful = tsv(&["\"Live", "Mix 12\""]);
+    let note = format!("line 2: quotes join several lines that could each be a row; {NO_QUOTING}");
+    for text in [
+        doubtful.replace('\t', ","),
+        doubtful.replace("id", "key"),
+        doubtful.replace("year", "\"year\""),
+        doubtful.clone() + "2\t\"two\nlines\"\t1990\n",
+        doubtful.clone() + "2\t\"7\"\" single\"\t1990\n",
+    ] {
+        let (titles, notes) = load(&text, Quoting::Assumed).unwrap();
+        assert!(titles[0].starts_with("Live") && titles[0].ends_with("Mix 12"), "{text}");
+        assert_eq!(notes, [&*note]);
+    }
+    let joined = vec!["Live\t1981\n1\tMix 12".to_owned()];
+    assert_eq!(load(&doubtful, Quoting::Csv), Ok((joined, vec![])));
+}
+
+#[test]
+fn a_note_names_needless_quotes_in_tsv_that_shows_no_quoting() {
+    let text = tsv(&["\"1984\"", "\"Heroes\""]);
+    let note = format!("line 3: the quotes around a cell are not part of its text; {NO_QUOTING}");
+    let titles = vec!["1984".to_owned(), "Heroes".to_owned()];
+    assert_eq!(load(&text, Quoting::Assumed), Ok((titles.clone(), vec![note])));
+    for text in [text.replace('\t', ","), text.replace("title", "\"title\"")] {
+        assert_eq!(load(&text, Quoting::Assumed), Ok((titles.clone(), vec![])));
+    }
+    assert_eq!(load(&text, Quoting::Off).unwrap().0, ["\"1984\"", "\"Heroes\""]);
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use encoding_rs::Encoding;
-use tombolo_files::{Cells, InputFormat, ReadOptions};
+use tombolo_files::{Cells, InputFormat, Quoting, ReadOptions};
 
 use super::client_args::{ConcernArgs, ReadArgs, WriteArgs};
 use super::{PacingArgs, TimeToLive};
@@ -70,6 +70,9 @@ pub(crate) struct LoadArgs {
     /// Read every CSV or TSV cell as a string, even numbers.
     #[arg(long, requires = "from", help_heading = HEADING)]
     all_strings: bool,
+    /// Whether quotes in CSV or TSV enclose cells (`csv`) or are text (`none`). Without it they enclose cells, and doubtful ones are reported.
+    #[arg(long, value_name = "KIND", requires = "from", value_parser = quoting(), help_heading = HEADING)]
+    quoting: Option<Quoting>,
     /// The encoding of a file that is neither UTF-8 nor UTF-16, such as windows-1252.
     #[arg(long, value_name = "NAME", requires = "from", value_parser = encoding, help_heading = HEADING)]
     encoding: Option<&'static Encoding>,
@@ -86,6 +89,7 @@ impl LoadArgs {
             key: self.key_column.clone(),
             encoding: self.encoding,
             cells,
+            quoting: self.quoting.unwrap_or_default(),
             format: self.format,
             keeps_revisions: false,
         }
@@ -97,6 +101,11 @@ fn input_format() -> impl TypedValueParser<Value = InputFormat> {
         let named = InputFormat::NAMED.into_iter().find(|(name, _)| *name == given);
         named.map(|(_, format)| format).ok_or("unknown format")
     })
+}
+
+fn quoting() -> impl TypedValueParser<Value = Quoting> {
+    PossibleValuesParser::new(["csv", "none"])
+        .map(|given| if given == "csv" { Quoting::Csv } else { Quoting::Off })
 }
 
 fn encoding(name: &str) -> Result<&'static Encoding, String> {

@@ -115,6 +115,30 @@ fn an_invalid_file_writes_nothing() {
     CliRun::with_input(a, &["put", "absent", "--from", "-"], "").expect(3);
 }
 
+#[test]
+fn tsv_with_stray_quotes_is_refused_until_its_quoting_is_named() {
+    let cluster = LocalCluster::start();
+    let a = cluster.at("a");
+    a.define("songs", "register");
+    let load = ["put", "songs", "--from", "-", "--key", "id"];
+    let table = "id\tvalue\n1\tIntro\n2\t\"Encore\n3\tMix 7\"\n";
+    let refused = CliRun::with_input(a, &load, table).expect(1);
+    let expected = "tombolo: standard input: line 3: quotes join several lines that could each be a \
+        row; pass --quoting none to load them as rows, or --quoting csv to load them as one\n";
+    assert_eq!(refused.errors, expected);
+    assert_eq!(CliRun::at(a, &["export", "songs"]).expect(0).out, "");
+
+    CliRun::with_input(a, &[&load[..], &["--quoting", "csv"]].concat(), table).expect(0);
+    assert_eq!(a.value("songs", "2"), json!("Encore\n3\tMix 7"));
+    let exported = CliRun::at(a, &["export", "songs", "--format", "tsv"]).expect(0).out;
+    CliRun::with_input(a, &[&load[..], &["--quoting", "none"]].concat(), table).expect(0);
+    assert_eq!([a.value("songs", "2"), a.value("songs", "3")], ["\"Encore", "Mix 7\""]);
+
+    let noted = CliRun::with_input(a, &["put", "songs", "--from", "-"], &exported).expect_notes();
+    assert!(noted.errors.contains("line 3: quotes join"), "{noted:?}");
+    assert_eq!(a.value("songs", "2"), json!("Encore\n3\tMix 7"));
+}
+
 /// Covers every kind of table, as JSON lines and as CSV. Loading twice simulates repeating an interrupted
 /// load.
 #[test]
