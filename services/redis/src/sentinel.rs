@@ -35,7 +35,7 @@ const ASKED_NAMES_MAX: usize = 16;
 const ASKED_NAME_BYTES_MAX: usize = 128;
 
 /// The channels and patterns to which Sentinel clients subscribe. Every token may do so.
-const EVENTS: [&[u8]; 11] = [
+const EVENTS: [&[u8]; 13] = [
     SWITCH_MASTER,
     b"switch-master",
     b"+sentinel",
@@ -44,6 +44,8 @@ const EVENTS: [&[u8]; 11] = [
     b"+replica-reconf-done",
     b"+sdown",
     b"-sdown",
+    b"+odown",
+    b"-odown",
     b"+reboot",
     b"[-+]sdown",
     b"[-+]odown",
@@ -167,24 +169,28 @@ impl ServerState {
         socket: &ClientSocket,
     ) -> Result<PeerAddress, NoMaster> {
         let master = match self.named_region(name) {
-            Some(named) => self.master_named_after(named)?,
+            Some(named) => self.listener_of(self.master_named_after(named)?)?,
             None if self.region.is_serving() => Master::Here,
             None => Master::At(self.nearest_advertised().ok_or(NoMaster::NotReady)?),
         };
         Ok(self.address_of(&master, socket))
     }
 
-    fn master_named_after(&self, named: RegionId) -> Result<Master, NoMaster> {
+    fn master_named_after(&self, named: RegionId) -> Result<RegionId, NoMaster> {
         let own = self.region.name();
         let readiness =
             if self.region.is_serving() { Readiness::Ready } else { Readiness::NotReady };
         let members = self.region.members();
         let regions = members.listed().iter().map(|member| member.region);
         let master = lock(&self.sentinel.succession).master(named, regions, (own, readiness));
-        let master = master.ok_or(NoMaster::Unknown)?;
-        if master == own {
+        master.ok_or(NoMaster::Unknown)
+    }
+
+    fn listener_of(&self, master: RegionId) -> Result<Master, NoMaster> {
+        if master == self.region.name() {
             // Clients compare the answers, so this region names the address that the others name.
-            let announced = self.announced_address().filter(|_| members.listed().len() > 1);
+            let announced =
+                self.announced_address().filter(|_| self.region.members().listed().len() > 1);
             return Ok(announced.map_or(Master::Here, Master::At));
         }
         let news = self.peer_news().remove(&master).ok_or(NoMaster::Unknown)?;
@@ -217,7 +223,14 @@ impl ServerState {
             let address = if socket.is_to_sentinel() { sentinel } else { redis };
             let Ok(address) = address.parse() else { continue };
             let is_ready = if is_named_after_region {
-                lock(&self.sentinel.succession).readiness(region) == Some(Readiness::Ready)
+                // A minority still names a master that it does not hear, but vouches for no such sentinel.
+                let succession = lock(&self.sentinel.succession);
+                let readiness = if succession.is_minority() {
+                    news.readiness
+                } else {
+                    succession.readiness(region)
+                };
+                readiness == Some(Readiness::Ready)
             } else {
                 nearest.contains(&region)
             };

@@ -35,6 +35,6 @@ pub use script::{Eval, Script};
 pub use store::{
     ChannelKind, DATABASES, ElementCursors, KeyStore, Rivals, item_key, long_key_error,
 };
-pub use succession::{Readiness, Succession};
+pub use succession::{Attendance, Readiness, Succession};
 pub use transaction::Transaction;
 pub use usage::KeyLookups;

@@ -5,6 +5,8 @@
 //! then `ap`. No region measures anything for this order, so regions that see the same readiness agree.
 //!
 //! A region that has just started or thawed has heard from nobody. It must not take that for the loss of all others.
+//! Nor must a region that is cut off, or it would call the clients of healthy regions to its stale data. So a region
+//! that hears fewer than half of the members keeps what it last knew of the others.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -23,6 +25,33 @@ pub enum Readiness {
     NotReady,
 }
 
+/// Tells whom a region hears. Each count includes that region, and a witness counts as a member.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Attendance {
+    /// All members, heard or not.
+    pub members: usize,
+    /// The members that it hears.
+    pub heard: usize,
+    /// Those of them that send reports. A witness sends none, nor does a region without a Redis listener.
+    pub reporting: usize,
+    /// The regions that the agreement reaches neither directly nor through another member.
+    pub disconnected: Vec<RegionId>,
+}
+
+impl Attendance {
+    /// Half is enough, so that either of two regions can succeed the other.
+    fn is_minority(&self) -> bool {
+        2 * self.heard < self.members
+    }
+
+    /// Returns true if half of the members miss a region that no report mentions.
+    ///
+    /// Links fail and return one by one, so it is not enough to hear a witness. The witness must miss the region too.
+    fn confirms_loss(&self, region: RegionId) -> bool {
+        2 * self.reporting >= self.members || self.disconnected.contains(&region)
+    }
+}
+
 /// One region's view of the others. Its times count from that region's start.
 #[derive(Debug)]
 pub struct Succession {
@@ -30,6 +59,7 @@ pub struct Succession {
     freeze: Duration,
     /// A region is absent while it is too early to judge it.
     peers: BTreeMap<RegionId, Readiness>,
+    is_minority: bool,
     observed_at: Duration,
     thawed_at: Option<Duration>,
 }
@@ -37,13 +67,20 @@ pub struct Succession {
 impl Succession {
     /// Creates the view of a region that starts. A pause of more than `freeze` may cost it its links.
     pub fn new(freeze: Duration) -> Self {
-        Self { freeze, peers: BTreeMap::new(), observed_at: Duration::ZERO, thawed_at: None }
+        Self {
+            freeze,
+            peers: BTreeMap::new(),
+            is_minority: false,
+            observed_at: Duration::ZERO,
+            thawed_at: None,
+        }
     }
 
     /// Takes the current reports on all other members. `None` stands for one that nobody in reach hears from.
     pub fn observe(
         &mut self,
         now: Duration,
+        attendance: &Attendance,
         reports: impl IntoIterator<Item = (RegionId, Option<Readiness>)>,
     ) {
         self.thawed_at.take_if(|at| now >= *at + RECONNECTION);
@@ -52,15 +89,24 @@ impl Succession {
             self.thawed_at.get_or_insert(now);
         }
         self.observed_at = now;
+        self.is_minority = attendance.is_minority();
         let is_thawing = self.thawed_at.is_some();
         let before = core::mem::take(&mut self.peers);
         for (region, report) in reports {
             let known = before.get(&region).copied();
-            let is_starting = known.is_none() && now < RECONNECTION;
-            let presumed =
-                if is_thawing || is_starting { known } else { Some(Readiness::NotReady) };
+            let is_lost = match known {
+                Some(_) => attendance.confirms_loss(region),
+                None => now >= RECONNECTION,
+            };
+            let is_judged = is_lost && !is_thawing && !self.is_minority;
+            let presumed = if is_judged { Some(Readiness::NotReady) } else { known };
             self.peers.extend(report.or(presumed).map(|readiness| (region, readiness)));
         }
+    }
+
+    /// Returns true if this region hears fewer than half of the members. It must then announce no switch.
+    pub fn is_minority(&self) -> bool {
+        self.is_minority
     }
 
     /// Returns the readiness of another member, unless it is too early to judge it.
@@ -96,6 +142,10 @@ mod tests {
 
     const FREEZE: Duration = Duration::from_secs(1);
 
+    fn attendance(heard: usize, members: usize) -> Attendance {
+        Attendance { members, heard, reporting: heard, disconnected: Vec::new() }
+    }
+
     fn id(name: &str) -> RegionId {
         name.parse().unwrap()
     }
@@ -104,10 +154,19 @@ mod tests {
     fn observe(
         view: &mut Succession,
         seconds: impl IntoIterator<Item = u64>,
+        reports: [Option<Readiness>; 2],
+    ) {
+        observe_with(view, &attendance(3, 3), seconds, reports);
+    }
+
+    fn observe_with(
+        view: &mut Succession,
+        attendance: &Attendance,
+        seconds: impl IntoIterator<Item = u64>,
         [ap, eu]: [Option<Readiness>; 2],
     ) {
         for second in seconds {
-            view.observe(Duration::from_secs(second), [(id("ap"), ap), (id("eu"), eu)]);
+            view.observe(Duration::from_secs(second), attendance, [(id("ap"), ap), (id("eu"), eu)]);
         }
     }
 
@@ -141,6 +200,51 @@ mod tests {
         assert_eq!(masters(&view, Ready), "- eu us us");
         observe(&mut view, [5], [None, Some(Ready)]);
         assert_eq!(masters(&view, Ready), "eu eu us us");
+    }
+
+    #[test]
+    fn a_minority_keeps_its_answers() {
+        let mut view = Succession::new(FREEZE);
+        observe(&mut view, [0], [Some(Ready), Some(Ready)]);
+        observe_with(&mut view, &attendance(1, 3), 1..60, [None, None]);
+        assert!(view.is_minority());
+        assert_eq!(masters(&view, Ready), "ap eu us us");
+        observe(&mut view, [60], [None, Some(Ready)]);
+        assert!(!view.is_minority());
+        assert_eq!(masters(&view, Ready), "eu eu us us");
+        observe_with(&mut view, &attendance(1, 3), 61..120, [None, None]);
+        assert_eq!(masters(&view, Ready), "eu eu us us");
+    }
+
+    #[test]
+    fn a_region_that_starts_in_a_minority_succeeds_nobody() {
+        let mut view = Succession::new(FREEZE);
+        observe_with(&mut view, &attendance(1, 3), 0..60, [None, None]);
+        assert_eq!(masters(&view, Ready), "- - us us");
+    }
+
+    #[test]
+    fn half_of_the_members_are_no_minority() {
+        for (heard, members, expected) in
+            [(1, 2, "us us us us"), (2, 4, "us us us us"), (2, 5, "ap eu us us")]
+        {
+            let mut view = Succession::new(FREEZE);
+            observe(&mut view, [0], [Some(Ready), Some(Ready)]);
+            observe_with(&mut view, &attendance(heard, members), [1], [None, None]);
+            assert_eq!(masters(&view, Ready), expected, "{heard} of {members}");
+        }
+    }
+
+    #[test]
+    fn a_witness_confirms_a_loss_only_if_it_misses_the_region_too() {
+        let mut view = Succession::new(FREEZE);
+        observe(&mut view, [0], [Some(Ready), Some(Ready)]);
+        let mut with_witness = Attendance { reporting: 1, ..attendance(2, 3) };
+        observe_with(&mut view, &with_witness, 1..60, [None, None]);
+        assert_eq!(masters(&view, Ready), "ap eu us us");
+        with_witness.disconnected.push(id("eu"));
+        observe_with(&mut view, &with_witness, [60], [None, None]);
+        assert_eq!(masters(&view, Ready), "ap us us us");
     }
 
     #[test]

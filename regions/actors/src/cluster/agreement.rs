@@ -184,6 +184,8 @@ pub struct AgreementReport {
     pub witnesses: Vec<RegionId>,
     /// Members and witnesses that are reachable neither directly nor through another region.
     pub silent: Vec<RegionId>,
+    /// Members that have no connection with this region, nor with a member or witness that it hears.
+    pub disconnected: Vec<RegionId>,
     /// Members and witnesses that run an earlier release.
     pub upgrade_needed: Vec<RegionId>,
 }
@@ -191,6 +193,7 @@ pub struct AgreementReport {
 impl AgreementReport {
     pub(crate) fn new(agreement: &AgreementHandle) -> Self {
         let status = agreement.status();
+        let without_relay = status.relays.iter().filter(|(_, relays)| relays.is_empty());
         Self {
             has_begun: status.term > 0,
             leader: status.leadership.map(|leadership| leadership.leader),
@@ -199,6 +202,7 @@ impl AgreementReport {
             learners: status.regions_with_role(Role::Learner),
             witnesses: agreement.transport.witnesses(),
             silent: status.silent.clone(),
+            disconnected: without_relay.map(|(member, _)| *member).collect(),
             upgrade_needed: Vec::new(),
         }
     }

@@ -14,7 +14,8 @@ use std::sync::Arc;
 
 use tokio::time::{Instant, Sleep};
 use tombolo_actors::{
-    Backlog, ForwardHandler, Impairment, PubSub, RequestError, SubmitError, TableError,
+    AgreementReport, Backlog, ForwardHandler, Impairment, PubSub, RequestError, SubmitError,
+    TableError,
 };
 use tombolo_causality::{Dot, RegionId, ReplicaId, StartTags, VersionVector};
 use tombolo_memory::{Account, MemoryBudget, PoolPermit, UserId};
@@ -208,6 +209,10 @@ impl RestrictedRegion {
 
     pub fn members(&self) -> Arc<Membership> {
         self.0.cluster().members()
+    }
+
+    pub fn agreement(&self) -> AgreementReport {
+        self.0.cluster().agreement()
     }
 
     pub fn holders(&self, dot: &Dot) -> Vec<RegionId> {

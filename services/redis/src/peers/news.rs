@@ -3,10 +3,10 @@
 //! So a report also lists the ready regions that its sender hears. Nobody passes that list on, so it cannot outlive the
 //! sender's links.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tombolo_causality::{CollectFew as _, RegionId};
-use tombolo_keyspace::Readiness;
+use tombolo_keyspace::{Attendance, Readiness};
 use tombolo_protocol::ListenerAddresses;
 
 use super::{ListenerTable, PeerListener, PeerListeners};
@@ -55,6 +55,26 @@ impl PeerListeners {
 }
 
 impl ServerState {
+    /// Counts the members that this region hears. Of those that send no reports, the agreement knows.
+    pub(crate) fn attendance(&self) -> Attendance {
+        let members = self.region.members();
+        let mut agreement = self.region.agreement();
+        agreement.witnesses.retain(|witness| !members.contains(*witness));
+        // A member that the agreement misses says nothing about the others, even if its link still works.
+        let mut heard: BTreeSet<_> = self.region.connected_peers(0).into_iter().collect_few();
+        heard.extend(&agreement.witnesses);
+        heard.retain(|region| !agreement.silent.contains(region));
+        let reporting: Vec<_> =
+            lock(&self.peers.table).heard().map(|(region, _)| *region).collect();
+        heard.extend(&reporting);
+        Attendance {
+            members: members.listed().len() + agreement.witnesses.len(),
+            heard: 1 + heard.len(),
+            reporting: 1 + reporting.len(),
+            disconnected: agreement.disconnected,
+        }
+    }
+
     /// Returns the news of each other member that has any. A region's own report counts before that of a third.
     pub(crate) fn peer_news(&self) -> BTreeMap<RegionId, PeerNews> {
         let members = self.region.members();

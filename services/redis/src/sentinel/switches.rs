@@ -1,4 +1,6 @@
 //! A client that has found its master asks no sentinel again. It must be told of a new one, or lose its connection.
+//!
+//! Jedis follows the `+switch-master` of any sentinel. node-redis ignores that, and asks again after `sdown` or `odown`.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -6,20 +8,32 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 use tombolo_causality::RegionId;
+use tombolo_keyspace::Readiness;
 use tombolo_redis_executor::channel::SWITCH_MASTER;
 use tombolo_resp::Reply;
 
-use super::Master;
+use super::{Master, is_event};
+use crate::clients::ClientEntry;
 use crate::{ServerState, lock};
 
 /// A region keeps its clients if it is ready again within this time.
 const GRACE: Duration = Duration::from_secs(1);
 
+/// The reason for a switch.
+#[derive(Clone, Copy)]
+enum Cause {
+    /// The old master is not ready.
+    Loss,
+    /// The new master is ready again.
+    Return,
+}
+
 impl ServerState {
-    /// Announces each change of a master that is named after a region, until the task is aborted.
+    /// Announces each change of a master, until the task is aborted.
     pub(crate) async fn follow_masters(self: Arc<Self>) {
         let started_at = Instant::now();
-        let mut masters = BTreeMap::<RegionId, Master>::new();
+        // The master of each region's name, as the subscribers know it.
+        let mut masters = BTreeMap::<RegionId, (RegionId, Master)>::new();
         loop {
             let news = self.peer_news();
             let members = self.region.members();
@@ -27,38 +41,63 @@ impl ServerState {
                 (member.region, news.get(&member.region).and_then(|news| news.readiness))
             });
             let reports = reports.filter(|(region, _)| *region != self.region.name());
-            lock(&self.sentinel.succession).observe(started_at.elapsed(), reports);
-            for named in self.named_regions() {
-                // Without a master, clients keep the last one.
-                let Ok(new) = self.master_named_after(named) else { continue };
-                if let Some(old) = masters.insert(named, new.clone()).filter(|old| *old != new) {
-                    self.announce_switch(named.as_str(), &old, &new);
-                }
+            let attendance = self.attendance();
+            lock(&self.sentinel.succession).observe(started_at.elapsed(), &attendance, reports);
+            if !lock(&self.sentinel.succession).is_minority() {
+                self.announce_changes(&mut masters);
             }
             self.next_check().await;
         }
+    }
+
+    /// Brings `masters` up to date, and announces each difference.
+    fn announce_changes(&self, masters: &mut BTreeMap<RegionId, (RegionId, Master)>) {
+        for named in self.named_regions() {
+            // Without a master, clients keep the last one.
+            let Ok(region) = self.master_named_after(named) else { continue };
+            let Ok(new) = self.listener_of(region) else { continue };
+            let Some((old_region, old)) = masters.insert(named, (region, new.clone())) else {
+                continue;
+            };
+            if old != new {
+                let cause = if self.is_ready(old_region) { Cause::Return } else { Cause::Loss };
+                self.announce_switch(named.as_str(), &old, &new, cause);
+            }
+        }
+    }
+
+    fn is_ready(&self, region: RegionId) -> bool {
+        if region == self.region.name() {
+            return self.region.is_serving();
+        }
+        lock(&self.sentinel.succession).readiness(region) == Some(Readiness::Ready)
     }
 
     /// Moves Sentinel clients away from regions that stop being ready, until the task is aborted.
     pub(crate) async fn move_clients(self: Arc<Self>) {
         // It is `None` once the clients are closed. Those that return have chosen this region, and may still read.
         let mut last_ready = None;
-        let mut others = Vec::new();
+        // The regions that have been ready, and are not known to be lost. A silent one may be healthy.
+        let mut others = BTreeMap::new();
         loop {
-            let before = core::mem::replace(&mut others, self.peers.ready());
+            let ready = self.peers.ready();
             if self.region.is_serving() {
                 last_ready = Some(Instant::now());
-                for (region, status) in before {
-                    if others.iter().all(|(other, _)| *other != region) {
-                        self.replace_lost(&status.address.parse().map_or(Master::Here, Master::At));
-                    }
-                }
-            } else if !others.is_empty()
+            } else if !ready.is_empty()
                 && last_ready.take_if(|at| at.elapsed() >= GRACE).is_some()
                 && self.is_sentinel_used()
             {
                 self.close_clients();
             }
+            others.retain(|region, address: &mut String| {
+                let is_lost = !self.is_ready(*region);
+                if is_lost {
+                    self.replace_lost(&address.parse().map_or(Master::Here, Master::At));
+                }
+                !is_lost
+            });
+            let ready = ready.into_iter().filter(|(region, _)| self.is_ready(*region));
+            others.extend(ready.map(|(region, status)| (region, status.address)));
             self.next_check().await;
         }
     }
@@ -78,35 +117,54 @@ impl ServerState {
 
     /// Offers this region in place of a lost one, under the names that mean no region. Jedis waits for this message.
     fn replace_lost(&self, lost: &Master) {
+        if !self.region.is_serving() || lock(&self.sentinel.succession).is_minority() {
+            return;
+        }
         for name in self.master_names() {
             if self.named_region(name.as_bytes()).is_none() {
-                self.announce_switch(&name, lost, &Master::Here);
+                self.announce_switch(&name, lost, &Master::Here, Cause::Loss);
             }
         }
     }
 
-    /// Tells this region's subscribers. Each may need another address for [`Master::Here`].
-    fn announce_switch(&self, name: &str, old: &Master, new: &Master) {
+    /// Tells this region's subscribers, in Redis Sentinel's words. Each may need another address for [`Master::Here`].
+    fn announce_switch(&self, name: &str, old: &Master, new: &Master, cause: Cause) {
         for client in self.clients.all() {
-            let channels = self.channels_of(&client);
-            let mut heads = Vec::new();
-            if channels.is_subscribed(SWITCH_MASTER, &client.outbox) {
-                heads.push(vec![Reply::bulk("message")]);
-            }
-            // On the Redis listener, `*` is an application's pattern, which expects only its own messages.
-            if client.socket.is_to_sentinel() {
-                for pattern in channels.matching_patterns(SWITCH_MASTER, &client.outbox) {
-                    heads.push(vec![Reply::bulk("pmessage"), Reply::Bulk(pattern)]);
+            let words = |master| {
+                let address = self.address_of(master, &client.socket);
+                format!("{} {}", address.host(), address.port())
+            };
+            let send = |channel, text: &dyn Fn() -> String| self.send_event(&client, channel, text);
+            match cause {
+                Cause::Loss => {
+                    send(b"+sdown".as_slice(), &|| format!("master {name} {}", words(old)));
+                    send(b"+odown", &|| format!("master {name} {} #quorum 1/1", words(old)));
+                }
+                Cause::Return => {
+                    send(b"-sdown", &|| format!("master {name} {}", words(new)));
+                    send(b"-odown", &|| format!("master {name} {}", words(new)));
                 }
             }
-            for mut parts in heads {
-                let old = self.address_of(old, &client.socket);
-                let new = self.address_of(new, &client.socket);
-                let text =
-                    format!("{name} {} {} {} {}", old.host(), old.port(), new.host(), new.port());
-                parts.extend([Reply::bulk(SWITCH_MASTER), Reply::bulk(text)]);
-                self.push(&client, Reply::Push(parts));
+            send(SWITCH_MASTER, &|| format!("{name} {} {}", words(old), words(new)));
+        }
+    }
+
+    /// Sends an event once for each subscription of `client` that matches. Most clients have none, and need no text.
+    fn send_event(&self, client: &ClientEntry, channel: &[u8], text: &dyn Fn() -> String) {
+        let channels = self.channels_of(client);
+        let mut heads = Vec::new();
+        if channels.is_subscribed(channel, &client.outbox) {
+            heads.push(vec![Reply::bulk("message")]);
+        }
+        for pattern in channels.matching_patterns(channel, &client.outbox) {
+            // On the Redis listener, `*` is an application's pattern, which expects only its own messages.
+            if client.socket.is_to_sentinel() || is_event(&pattern) {
+                heads.push(vec![Reply::bulk("pmessage"), Reply::Bulk(pattern)]);
             }
+        }
+        for mut parts in heads {
+            parts.extend([Reply::bulk(channel), Reply::bulk(text())]);
+            self.push(client, Reply::Push(parts));
         }
     }
 }

@@ -15,7 +15,7 @@ fn short_timeout(settings: &mut Settings) {
     settings.replication.definition_timeout = Duration::from_secs(1);
 }
 
-fn agreement(region: &RegionClient) -> Value {
+pub(crate) fn agreement(region: &RegionClient) -> Value {
     region.call_admin("GET", "/v1/members").expect(200)["agreement"].clone()
 }
 
@@ -42,8 +42,13 @@ pub(crate) fn promote(region: &LocalRegion) {
 
 /// `a` and `b` hold data. `c` is their witness, or does not run.
 pub(crate) fn two_regions(has_witness: bool) -> LocalCluster {
+    two_regions_with(has_witness, &short_timeout)
+}
+
+/// Starts the same with settings that `change` has changed.
+pub(crate) fn two_regions_with(has_witness: bool, change: &dyn Fn(&mut Settings)) -> LocalCluster {
     let mut cluster = LocalCluster::unstarted(Distance::None, &|settings| {
-        short_timeout(settings);
+        change(settings);
         let third = settings.cluster.regions.split_off(2);
         if has_witness || settings.region.name.as_str() == "c" {
             settings.cluster.witnesses = third;

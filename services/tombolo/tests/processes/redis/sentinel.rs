@@ -1,10 +1,14 @@
 //! Every region is a sentinel. All give the same master for a region's name, and each gives itself for another name.
 
+use core::time::Duration;
 use std::net::Ipv4Addr;
 
 use rustix::process::Signal;
+use serde_json::json;
+use tombolo_settings::Settings;
 
 use super::{await_reply, start_alone};
+use crate::agreement::{agreement, two_regions_with};
 use crate::support::{
     Distance, LocalCluster, LocalRegion, RespClient, SmallDisk, eventually, listen_as_sentinel,
     listen_for_redis,
@@ -79,6 +83,177 @@ fn all_regions_give_a_named_region_or_its_successor_even_with_a_cut_link() {
     await_master(&cluster, &["a", "b"], "c", "a");
     cluster.at("c").process().signal(Signal::CONT);
     await_master(&cluster, &all, "c", "c");
+}
+
+/// Waits until `region` hears exactly `count` other sentinels.
+fn await_sentinels(region: &LocalRegion, count: usize) {
+    let mut client = RespClient::to(region);
+    eventually("the region hears that many sentinels", || {
+        [region.name.as_str(), "any"].iter().all(|name| {
+            let others = client.ask(&format!("SENTINEL SENTINELS {name}"));
+            others.matches("flags sentinel").count() == count
+        })
+    });
+}
+
+/// Subscribes to every event of `region`.
+fn subscribe_to_all(region: &LocalRegion) -> RespClient {
+    let mut client = RespClient::at_sentinel(region);
+    assert_eq!(client.ask("PSUBSCRIBE *"), "[psubscribe * 1]");
+    client
+}
+
+/// Asserts that `region` has told `subscriber` of no loss, and of no switch under another name than its own.
+#[track_caller]
+fn assert_not_called(mut subscriber: RespClient, region: &LocalRegion) {
+    // The confirmation comes after all messages.
+    subscriber.tell("PUNSUBSCRIBE *");
+    let own = format!(" {} ", region.name);
+    loop {
+        let message = subscriber.next_text();
+        if message == "[punsubscribe * 0]" {
+            return;
+        }
+        // The region's own start may be announced late.
+        assert!(message.contains(&own) && !message.contains("+sdown"), "{message}");
+    }
+}
+
+/// Skips the messages before `expected[0]`, and asserts that the others follow it.
+#[track_caller]
+fn await_messages(subscriber: &mut RespClient, expected: &[String]) {
+    while subscriber.next_text() != expected[0] {}
+    for message in &expected[1..] {
+        assert_eq!(subscriber.next_text(), *message);
+    }
+}
+
+/// Lets a busy machine stall a region without a switch. A paused link or a killed region is still missed.
+fn listen_patiently(settings: &mut Settings) {
+    listen_as_sentinel(settings);
+    settings.replication.silence_max = Duration::from_secs(5);
+}
+
+#[test]
+fn a_region_that_is_cut_off_announces_no_switch_and_keeps_its_answers() {
+    let cluster = LocalCluster::start_with(Distance::None, &listen_patiently);
+    let all = ["a", "b", "c"];
+    for name in all {
+        await_master(&cluster, &all, name, name);
+        await_sentinels(cluster.at(name), 2);
+    }
+    let c = cluster.at("c");
+    let subscriber = subscribe_to_all(c);
+
+    // The links fail one after the other.
+    c.control_link("a", "pause");
+    let mut client = RespClient::to(c);
+    eventually("c misses a", || client.ask("SENTINEL SENTINELS any").contains("s_down"));
+    c.control_link("b", "pause");
+    await_sentinels(c, 0);
+    await_master(&cluster, &["a", "b"], "c", "a");
+    for name in all {
+        assert_eq!(client.ask(&question(name)), format!("[{}]", address(cluster.at(name))));
+    }
+    assert_eq!(client.ask(QUESTION), format!("[{}]", address(c)));
+
+    cluster.control_links_of("c", "resume");
+    await_sentinels(c, 2);
+    await_master(&cluster, &all, "c", "c");
+    assert_not_called(subscriber, c);
+}
+
+#[test]
+fn a_switch_reaches_the_patterns_of_sentinel_clients_and_none_of_an_application() {
+    let cluster = LocalCluster::start_with(Distance::None, &listen_as_sentinel);
+    let b = cluster.at("b");
+    await_master(&cluster, &["b"], "a", "a");
+    await_sentinels(b, 2);
+    let mut subscribers = [RespClient::to(b), RespClient::at_sentinel(b), RespClient::to(b)];
+    subscribers[2].set_up("HELLO 3");
+    for subscriber in &mut subscribers {
+        subscriber.set_up("PSUBSCRIBE [-+]sdown; PSUBSCRIBE [-+]odown; SUBSCRIBE +switch-master");
+    }
+    let mut application = RespClient::to(b);
+    application.set_up("PSUBSCRIBE *");
+    let [lost, successor] = ["a", "b"].map(|name| address(cluster.at(name)));
+
+    cluster.at("a").process().signal(Signal::STOP);
+    let failure = [
+        format!("[pmessage [-+]sdown +sdown master a {lost}]"),
+        format!("[pmessage [-+]odown +odown master a {lost} #quorum 1/1]"),
+        format!("[message +switch-master a {lost} {successor}]"),
+    ];
+    for subscriber in &mut subscribers {
+        await_messages(subscriber, &failure);
+    }
+
+    cluster.at("a").process().signal(Signal::CONT);
+    let recovery = [
+        format!("[pmessage [-+]sdown -sdown master a {lost}]"),
+        format!("[pmessage [-+]odown -odown master a {lost}]"),
+        format!("[message +switch-master a {successor} {lost}]"),
+    ];
+    for subscriber in &mut subscribers {
+        await_messages(subscriber, &recovery);
+    }
+    assert_eq!(application.ask("PUNSUBSCRIBE *"), "[punsubscribe * 0]");
+}
+
+#[test]
+fn one_of_two_regions_succeeds_the_other() {
+    let mut cluster = two_regions_with(false, &listen_as_sentinel);
+    await_master(&cluster, &["b"], "a", "a");
+    let mut subscriber = subscribe_to_all(cluster.at("b"));
+    let [a, b] = ["a", "b"].map(|name| address(cluster.at(name)));
+    cluster.at_mut("a").kill();
+    await_messages(&mut subscriber, &[format!("[pmessage * +switch-master a {a} {b}]")]);
+    await_master(&cluster, &["b"], "a", "b");
+}
+
+#[test]
+fn one_of_two_regions_succeeds_the_other_only_if_their_witness_misses_it_too() {
+    let mut cluster = two_regions_with(true, &|settings| {
+        listen_patiently(settings);
+        if settings.region.name.as_str() == "c" {
+            settings.listen.redis = None;
+            settings.listen.sentinel = None;
+        }
+    });
+    await_master(&cluster, &["b"], "a", "a");
+    eventually("the witness votes, and both regions hear it", || {
+        ["a", "b"].map(|name| agreement(cluster.at(name))).iter().all(|status| {
+            status["voters"] == json!(["a", "b", "c"]) && status["silent"] == json!([])
+        })
+    });
+    let subscriber = subscribe_to_all(cluster.at("b"));
+    let mut client = RespClient::to(cluster.at("b"));
+    let a = format!("[{}]", address(cluster.at("a")));
+
+    cluster.at("b").control_link("a", "pause");
+    eventually("b misses a", || client.ask("SENTINEL SENTINELS any").contains("s_down"));
+    assert_eq!(client.ask(&question("a")), a);
+
+    cluster.at_mut("c").kill();
+    cluster.at_mut("a").kill();
+    await_sentinels(cluster.at("b"), 0);
+    assert_eq!(client.ask(&question("a")), a);
+    assert_not_called(subscriber, cluster.at("b"));
+
+    cluster.at_mut("c").spawn();
+    await_master(&cluster, &["b"], "a", "b");
+}
+
+#[test]
+fn a_member_without_a_redis_listener_counts_as_heard() {
+    let mut cluster = LocalCluster::start_with(Distance::None, &|settings| {
+        if settings.region.name.as_str() != "b" {
+            listen_as_sentinel(settings);
+        }
+    });
+    await_master(&cluster, &["c"], "a", "a");
+    cluster.at_mut("a").kill();
+    await_master(&cluster, &["c"], "a", "c");
 }
 
 #[test]

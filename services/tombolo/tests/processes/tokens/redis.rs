@@ -139,7 +139,16 @@ fn a_token_for_one_database_hears_sentinel_but_cannot_speak_for_it() {
     let a = cluster.at("a");
     let scopes = ["read", "write"];
     let shop = issue(a, &json!({"name": "shop", "scopes": scopes, "tables": ["redis-0"]}));
-    let channels = ["+sentinel", "+slave", "-sdown", "+sdown", "+switch-master", "+reboot"];
+    let channels = [
+        "+sentinel",
+        "+slave",
+        "-sdown",
+        "+sdown",
+        "-odown",
+        "+odown",
+        "+switch-master",
+        "+reboot",
+    ];
     for mut client in [RespClient::to(a), RespClient::at_sentinel(a)] {
         assert!(client.ask("SENTINEL MASTERS").starts_with("NOAUTH"));
         assert_eq!(client.ask(&format!("AUTH {shop}")), "OK");
