@@ -112,6 +112,11 @@ impl ConnectionHistory {
         region.backlog(&self.last_writes())
     }
 
+    /// Lists the members that lack the writes, or any that this region has.
+    pub fn backlog_of_members(&self, region: &RestrictedRegion) -> Vec<Backlog> {
+        region.backlog_of_members(&self.clone().writes(&region.view()))
+    }
+
     fn last_writes(&self) -> VersionVector {
         let writes = self.databases.iter().filter_map(|(_, database)| database.last_write);
         writes.map(|write| (write.dot.replica, write.dot.seq)).collect()

@@ -10,6 +10,7 @@
 
 use core::ops::Range;
 use core::time::Duration;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::time::{Instant, Sleep};
@@ -221,6 +222,14 @@ impl RestrictedRegion {
 
     pub fn backlog(&self, written: &VersionVector) -> Vec<Backlog> {
         self.0.peers().backlog(written)
+    }
+
+    pub fn backlog_of_members(&self, written: &VersionVector) -> Vec<Backlog> {
+        self.0.peers().backlog_of_members(written)
+    }
+
+    pub fn staleness_by_member(&self) -> BTreeMap<RegionId, u64> {
+        self.0.peers().staleness_by_member()
     }
 
     pub fn unconfirmed_holders(

@@ -18,10 +18,14 @@ pub(super) const VERSION: &str = "7.0.15";
 const TICK_MS: u64 = 10;
 
 const COMMANDSTATS: &str = "Commandstats";
-pub(super) const BACKLOG: &str = "Backlog";
+const BACKLOG: &str = "Backlog";
+const REGIONS: &str = "Regions";
 
 /// The sections that a plain `INFO` leaves out.
-const ON_REQUEST: [&str; 2] = [COMMANDSTATS, BACKLOG];
+const ON_REQUEST: [&str; 3] = [COMMANDSTATS, BACKLOG, REGIONS];
+
+/// An import asks for these sections many times a second, and they need no count of keys.
+pub(super) const WITHOUT_COUNT: [&str; 2] = [BACKLOG, REGIONS];
 
 type InfoSection = (&'static str, fn(&RedisConnection<'_>, &mut InfoFields));
 
@@ -33,6 +37,7 @@ const SECTIONS: &[InfoSection] = &[
     ("Stats", stats),
     ("Replication", replication),
     (BACKLOG, backlog),
+    (REGIONS, regions),
     ("CPU", cpu),
     (COMMANDSTATS, commandstats),
     ("Errorstats", errorstats),
@@ -89,6 +94,7 @@ fn server(connection: &RedisConnection<'_>, fields: &mut InfoFields) {
     fields.add("tombolo_region", region.name());
     fields.add("tombolo_space", region.settings().space_name());
     fields.add("tombolo_started_at_ms", region.started_at_ms());
+    fields.add("tombolo_string_bytes_max", connection.server.executor.string_bytes_max());
     fields.add("os", std::env::consts::OS);
     fields.add("arch_bits", usize::BITS);
     fields.add("process_id", std::process::id());
@@ -148,13 +154,28 @@ fn replication(connection: &RedisConnection<'_>, fields: &mut InfoFields) {
 }
 
 fn backlog(connection: &RedisConnection<'_>, fields: &mut InfoFields) {
-    let entries = connection.client.history.backlog(&connection.server.region);
+    add_backlog(fields, "backlog", connection.client.history.backlog(&connection.server.region));
+}
+
+fn regions(connection: &RedisConnection<'_>, fields: &mut InfoFields) {
+    let region = &connection.server.region;
+    fields.add("members", region.members().members().len());
+    let connected_peers = region.connected_peers(0);
+    for (nth, (peer, staleness_ms)) in region.staleness_by_member().into_iter().enumerate() {
+        let connected = u8::from(connected_peers.contains(&peer));
+        let value = format!("region={peer},connected={connected},staleness_ms={staleness_ms}");
+        fields.add(&format!("peer{nth}"), value);
+    }
+    add_backlog(fields, "lacking", connection.client.history.backlog_of_members(region));
+}
+
+fn add_backlog(fields: &mut InfoFields, name: &str, entries: Vec<Backlog>) {
     for (nth, Backlog { region, written, received }) in entries.into_iter().enumerate() {
         let value = format!(
             "region={region},replica={},written={},received={received}",
             written.replica, written.seq
         );
-        fields.add(&format!("backlog{nth}"), value);
+        fields.add(&format!("{name}{nth}"), value);
     }
 }
 

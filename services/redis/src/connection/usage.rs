@@ -12,13 +12,14 @@ use tombolo_resp::Bytes;
 
 use super::RedisConnection;
 use super::commands::CommandResult;
-use super::info::InfoFields;
+use super::info::{InfoFields, WITHOUT_COUNT};
 
 impl RedisConnection<'_> {
     /// Answers `INFO` outside a transaction, where it may wait for a count of keys.
     pub(super) async fn info_after_count(&mut self, asked: &[Bytes]) -> CommandResult {
-        // An import asks for this section many times a second, and it needs no count.
-        if matches!(asked, [only] if only.eq_ignore_ascii_case(super::info::BACKLOG.as_bytes())) {
+        if let [only] = asked
+            && WITHOUT_COUNT.iter().any(|section| only.eq_ignore_ascii_case(section.as_bytes()))
+        {
             return self.info(asked);
         }
         let region = &self.server.region;

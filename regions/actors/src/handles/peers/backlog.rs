@@ -1,7 +1,7 @@
 //! A bulk load can write faster than a link carries, and every later write then waits behind it.
 //!
 //! So a client can ask which regions still lack its writes, and slow down. Only regions that are receiving changes
-//! count, because no wait helps the others.
+//! count, because no wait helps the others. A client that must know whether its writes are everywhere asks about all.
 
 use tombolo_causality::{Dot, RegionId, VersionVector};
 
@@ -16,6 +16,14 @@ pub struct Backlog {
     pub written: Dot,
     /// The last sequence of that replica that the region is known to have.
     pub received: u64,
+}
+
+impl Backlog {
+    /// Returns `None` if the region's `vector` has `written`.
+    fn of(region: RegionId, vector: &VersionVector, written: Dot) -> Option<Self> {
+        let received = vector.get(&written.replica);
+        (received < written.seq).then_some(Self { region, written, received })
+    }
 }
 
 impl Peers<'_> {
@@ -37,12 +45,26 @@ impl Peers<'_> {
         let peers = connected.iter().filter_map(|peer| Some((*peer, self.received_by(*peer)?)));
         let mut backlog = Vec::new();
         for (region, vector) in peers.chain([(own.region, applied)]) {
-            for written in writes.iter().copied().filter(|dot| dot.replica.region != region) {
-                let received = vector.get(&written.replica);
-                if received < written.seq {
-                    backlog.push(Backlog { region, written, received });
-                }
-            }
+            let of_others = writes.iter().filter(|dot| dot.replica.region != region);
+            backlog.extend(of_others.filter_map(|dot| Backlog::of(region, &vector, *dot)));
+        }
+        backlog
+    }
+
+    /// Lists the members, this one included, that are not known to have `written` and all that this region has.
+    pub fn backlog_of_members(self, written: &VersionVector) -> Vec<Backlog> {
+        let applied = (**self.0.data().view().vector()).clone();
+        let mut wanted = applied.clone();
+        wanted.join(written);
+        let mut backlog = Vec::new();
+        for region in self.0.membership.members().members().iter().map(|member| member.region) {
+            let vector = if region == self.0.name() {
+                applied.clone()
+            } else {
+                let link = self.0.links.get(&region);
+                link.map(|link| link.progress().known.vector()).unwrap_or_default()
+            };
+            backlog.extend(wanted.dots().filter_map(|dot| Backlog::of(region, &vector, dot)));
         }
         backlog
     }

@@ -50,6 +50,13 @@ impl Peers<'_> {
         now_ms.saturating_sub(staleness_ms.unwrap_or(0))
     }
 
+    /// Returns, for each other member, the age in ms of its oldest write that may be missing here. It is `u64::MAX`
+    /// before the member's first answer.
+    pub fn staleness_by_member(self) -> BTreeMap<RegionId, u64> {
+        let view = self.0.data().view();
+        self.against_each(&view).filter_map(|it| Some((it.behind?, it.ms))).collect()
+    }
+
     /// Returns, for each other member, a time before which this region has all its writes. It is 0 before its first answer.
     pub(crate) fn heard_until_ms(self, view: &View, now_ms: u64) -> BTreeMap<RegionId, u64> {
         let heard = |it: Staleness| Some((it.behind?, now_ms.saturating_sub(it.ms)));
