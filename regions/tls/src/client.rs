@@ -67,19 +67,31 @@ impl DatabaseTls {
 
     /// Reads the files. Pass the error of a handshake through [`explain_handshake`].
     pub fn client_config(&self) -> Result<ClientConfig, TlsError> {
-        let builder = builder(self.verifier()?)?;
-        let Some((certificate, key)) = &self.identity else {
-            return Ok(builder.with_no_client_auth());
-        };
-        let identity = SingleCertAndKey::from(identity(certificate, key)?);
-        Ok(builder.with_client_cert_resolver(Arc::new(identity)))
+        with_identity(builder(self.verifier()?)?, self.identity.as_ref())
     }
 }
 
 /// Returns the configuration of a client that makes all checks. It trusts `ca_file`, or else the system's authorities.
 pub fn client_config(ca_file: Option<&Path>) -> Result<ClientConfig, TlsError> {
+    client_config_with(ca_file, None)
+}
+
+/// Works like [`client_config`]. `identity` has the files of a certificate that the client shows, and of its key.
+pub fn client_config_with(
+    ca_file: Option<&Path>,
+    identity: Option<&(PathBuf, PathBuf)>,
+) -> Result<ClientConfig, TlsError> {
     let verifier = ServerVerifier::new(Verification::Full, Convention::Curl, ca_file)?;
-    Ok(builder(Arc::new(verifier))?.with_no_client_auth())
+    with_identity(builder(Arc::new(verifier))?, identity)
+}
+
+fn with_identity(
+    builder: ConfigBuilder<ClientConfig, WantsClientCert>,
+    files: Option<&(PathBuf, PathBuf)>,
+) -> Result<ClientConfig, TlsError> {
+    let Some((certificate, key)) = files else { return Ok(builder.with_no_client_auth()) };
+    let identity = SingleCertAndKey::from(identity(certificate, key)?);
+    Ok(builder.with_client_cert_resolver(Arc::new(identity)))
 }
 
 fn builder(

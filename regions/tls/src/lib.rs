@@ -24,8 +24,8 @@ mod verifier;
 
 pub use authority::{Authority, IssuedFiles, Validity};
 pub use client::{
-    DatabaseTls, Verification, client_config, explain_handshake, https_agent, probe_config,
-    server_end_point,
+    DatabaseTls, Verification, client_config, client_config_with, explain_handshake, https_agent,
+    probe_config, server_end_point,
 };
 pub use error::{HandshakeError, TlsError};
 pub use expiry::CertificateExpiry;
