@@ -14,13 +14,16 @@ mod info;
 mod key;
 mod miss;
 mod once;
+mod pieces;
+mod replication;
 mod route;
 mod scan;
+mod server;
 mod stream_reads;
 mod watcher;
 
 use self::follow::ExtraKeys;
-use self::route::Route;
+use self::route::{Mode, Route};
 use super::CommandContext;
 use crate::cli::Import;
 use crate::failure::CliError;
@@ -30,12 +33,12 @@ const DATABASES: u32 = 16;
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Import) -> Result<(), CliError> {
     let route = Route::parse(arguments, cx.options)?;
-    if arguments.compare {
-        compare::run(&route, cx.printer.format)
-    } else if arguments.follow {
-        let extra = if arguments.delete_extra { ExtraKeys::Delete } else { ExtraKeys::Refuse };
-        follow::run(route, extra, &mut cx.printer)
-    } else {
-        once::run(&route, &mut cx.printer)
+    match route.mode {
+        Mode::Once => once::run(&route, &mut cx.printer),
+        Mode::Compare => compare::run(&route, cx.printer.format),
+        Mode::Follow => {
+            let extra = if arguments.delete_extra { ExtraKeys::Delete } else { ExtraKeys::Refuse };
+            follow::run(route, extra, &mut cx.printer)
+        }
     }
 }

@@ -83,9 +83,17 @@ fn await_blocked(region: &LocalRegion, count: u8) {
 
 /// Starts the `redis-server` on the `PATH`.
 fn start_redis(folder: &Path, options: &[&str]) -> (Process, SocketAddr, RespClient) {
+    start_redis_program("redis-server", folder, options)
+}
+
+fn start_redis_program(
+    program: &str,
+    folder: &Path,
+    options: &[&str],
+) -> (Process, SocketAddr, RespClient) {
     let address = free_address();
     let port = address.port();
-    let mut command = Command::new("redis-server");
+    let mut command = Command::new(program);
     // `SORT` follows the locale.
     command.env("LC_ALL", "C");
     command.args(["--bind", "127.0.0.1", "--save", "", "--port", &port.to_string()]).args(options);

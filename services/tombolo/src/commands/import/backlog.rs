@@ -3,21 +3,21 @@
 use tombolo_bodies::backlog::BacklogEntryBody;
 
 use super::connection::RespConnection;
-use super::info::ServerInfo;
+use super::info::{ServerInfo, part};
 use crate::failure::CliError;
 
 /// Returns the backlog of `target`, which must owe no reply. Redis and earlier releases have none.
 pub(super) fn read(target: &mut RespConnection) -> Result<Vec<BacklogEntryBody>, CliError> {
-    Ok(entries(&ServerInfo::read_sections(target, &["backlog"])?))
+    Ok(entries(&ServerInfo::read_sections(target, &["backlog"])?, "backlog"))
 }
 
-fn entries(info: &ServerInfo) -> Vec<BacklogEntryBody> {
-    let names = info.names().filter(|name| name.starts_with("backlog"));
-    names.filter_map(|name| entry(info.field(name)?)).collect()
+/// Returns the entries in the fields that have this name and a number.
+pub(super) fn entries(info: &ServerInfo, name: &str) -> Vec<BacklogEntryBody> {
+    info.numbered(name).filter_map(entry).collect()
 }
 
 fn entry(text: &str) -> Option<BacklogEntryBody> {
-    let field = |name| text.split(',').find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='));
+    let field = |name| part(text, name);
     Some(BacklogEntryBody {
         region: field("region")?.to_owned(),
         replica: field("replica")?.to_owned(),
@@ -36,7 +36,7 @@ mod tests {
         let region = "eu".to_owned();
         let replica = "us:1:0".to_owned();
         let expected = BacklogEntryBody { region, replica, written: 9, received: 7 };
-        assert_eq!(entries(&ServerInfo::parse(text)), [expected]);
-        assert_eq!(entries(&ServerInfo::parse("")), []);
+        assert_eq!(entries(&ServerInfo::parse(text), "backlog"), [expected]);
+        assert_eq!(entries(&ServerInfo::parse(""), "backlog"), []);
     }
 }

@@ -3,23 +3,26 @@
 use std::io::{self, BufRead as _, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs as _};
 
-use rustls::{ClientConfig, ClientConnection, StreamOwned};
+use rustls::{AlertDescription, ClientConfig, ClientConnection, StreamOwned};
 use tombolo_resp::{Bytes, Reply, encode_request};
 
-use super::endpoint::RedisEndpoint;
-use crate::client::{ANSWER_BYTES_MAX, CONNECT_TIMEOUT};
+use super::endpoint::{End, RedisEndpoint};
+use crate::client::CONNECT_TIMEOUT;
 use crate::failure::CliError;
 use crate::output::plain;
 
+/// One page of a region's scan can hold a whole collection.
+const REDIS_REPLY_BYTES_MAX: u64 = 320 << 20;
 /// The error that stands for a reply that was skipped.
 pub(super) const TOO_LARGE: &str = "it is too large";
 const READ_BUFFER_BYTES: usize = 64 << 10;
 
-trait ReadWrite: Read + Write {}
+trait ReadWrite: Read + Write + Send {}
 
-impl<T: Read + Write> ReadWrite for T {}
+impl<T: Read + Write + Send> ReadWrite for T {}
 
 pub(super) struct RespConnection {
+    end: End,
     url: String,
     pub(super) peer: SocketAddr,
     pub(super) database: u32,
@@ -30,10 +33,14 @@ pub(super) struct RespConnection {
 impl RespConnection {
     /// Connects and authenticates.
     pub(super) fn open(endpoint: &RedisEndpoint) -> Result<Self, CliError> {
-        let RedisEndpoint { url, has_tls, ca, user, password, .. } = endpoint;
-        let tls = has_tls.then(|| tombolo_tls::client_config(ca.as_deref()));
+        let RedisEndpoint { url, tls, user, password, .. } = endpoint;
+        let tls = tls.as_ref().map(|files| {
+            tombolo_tls::client_config_with(files.ca.as_deref(), files.identity.as_ref())
+        });
         let mut connection = Self::connect(endpoint, tls.transpose()?).map_err(|error| {
-            CliError::RedisUnreachable { url: url.clone(), cause: error.to_string() }
+            let refusal = error.downcast_ref().and_then(|it| certificate_refusal(it, endpoint.end));
+            let cause = refusal.unwrap_or_else(|| error.to_string());
+            CliError::RedisUnreachable { url: url.clone(), cause }
         })?;
         let mut login: Vec<&[u8]> = vec![b"AUTH", user, password];
         login.retain(|word| !word.is_empty());
@@ -65,7 +72,7 @@ impl RespConnection {
         };
         let url = endpoint.url.clone();
         let stream = BufReader::with_capacity(READ_BUFFER_BYTES, stream);
-        Ok(Self { url, peer, database: 0, queued: Vec::new(), stream })
+        Ok(Self { end: endpoint.end, url, peer, database: 0, queued: Vec::new(), stream })
     }
 
     pub(super) fn select(&mut self, database: u32) -> Result<Reply, CliError> {
@@ -99,6 +106,10 @@ impl RespConnection {
     /// Returns the next reply. One that is too long is skipped, and becomes an error.
     pub(super) fn reply(&mut self) -> Result<Reply, CliError> {
         self.exchange().map_err(|error| {
+            // With TLS 1.3, the server judges a client's certificate after the handshake.
+            if let Some(cause) = certificate_refusal(&error, self.end) {
+                return CliError::RedisUnreachable { url: self.url.clone(), cause };
+            }
             let cause = match error.kind() {
                 io::ErrorKind::WouldBlock => "timed out".to_owned(),
                 _ => error.to_string(),
@@ -128,7 +139,7 @@ impl RespConnection {
         while missing > 0 {
             missing -= 1;
             let start = frame.len();
-            self.stream.by_ref().take(ANSWER_BYTES_MAX).read_until(b'\n', &mut frame)?;
+            self.stream.by_ref().take(REDIS_REPLY_BYTES_MAX).read_until(b'\n', &mut frame)?;
             let [kind, line @ .., b'\r', b'\n'] = &frame[start..] else {
                 return Err(io::Error::other("the connection was closed"));
             };
@@ -139,7 +150,7 @@ impl RespConnection {
                 (b'$', Some(length)) => bytes = u64::from(length) + 2,
                 _ => {}
             }
-            fits &= frame.len() as u64 + bytes <= ANSWER_BYTES_MAX;
+            fits &= frame.len() as u64 + bytes <= REDIS_REPLY_BYTES_MAX;
             let mut string = self.stream.by_ref().take(bytes);
             if fits {
                 string.read_to_end(&mut frame)?;
@@ -156,6 +167,30 @@ impl RespConnection {
 
     pub(super) fn refused(&self, what: &str, error: &str) -> CliError {
         CliError::RedisRefused { url: self.url.clone(), what: what.to_owned(), error: plain(error) }
+    }
+}
+
+/// Explains an error, if the server has refused the client's certificate or the lack of one.
+fn certificate_refusal(error: &io::Error, end: End) -> Option<String> {
+    use AlertDescription::{
+        BadCertificate, CertificateExpired, CertificateRequired, CertificateRevoked,
+        CertificateUnknown, UnknownCA, UnsupportedCertificate,
+    };
+    let rustls::Error::AlertReceived(alert) = error.get_ref()?.downcast_ref()? else { return None };
+    let options = end.certificate_options;
+    match alert {
+        CertificateRequired => Some(format!(
+            "it demands a client certificate, as Redis does unless tls-auth-clients is off; pass {options}"
+        )),
+        BadCertificate
+        | CertificateExpired
+        | CertificateRevoked
+        | CertificateUnknown
+        | UnknownCA
+        | UnsupportedCertificate => {
+            Some(format!("it refuses the client certificate ({alert:?}); check {options}"))
+        }
+        _ => None,
     }
 }
 

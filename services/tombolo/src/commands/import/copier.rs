@@ -1,5 +1,8 @@
-//! The copier takes a page of keys through four pipelines: types, lengths, contents and writes.
+//! The copier takes a page of keys through four pipelines: types, sizes, contents and writes.
+//!
+//! It reads all replies of the source before it writes, because the source holds them while the target is slow.
 
+mod bitmaps;
 mod large;
 mod streams;
 
@@ -11,11 +14,11 @@ use tombolo_datatypes::redis::Kind;
 use tombolo_resp::{Bytes, Parser, Reply};
 
 pub(super) use self::large::is_temporary;
-use super::connection::{RespConnection, TOO_LARGE, error_kind, reason, strings};
-use super::deadline::DeadlineCommand;
-use super::key::{BATCH_BYTES, EncodedTransaction, ImportedKey, measure};
+use super::connection::{error_kind, reason, strings};
+use super::key::{BATCH_BYTES, EncodedTransaction, MeasuredKey, batches, measure};
 use super::miss::Miss;
 use super::route::{DatabasePair, ServerPair};
+use super::server::Server;
 use super::watcher::SourceWatcher;
 use super::{DATABASES, backlog};
 use crate::commands::pacer::{Pacer, WritePermit};
@@ -24,11 +27,12 @@ use crate::failure::CliError;
 /// The attempts of a write that gets `TRYAGAIN`, and the pause between them.
 const ATTEMPTS: usize = 60;
 const PAUSE: Duration = Duration::from_secs(1);
+/// The contents that a batch keeps. If its keys are larger than their estimates, the others are read again.
+const HELD_BYTES_MAX: usize = 2 * BATCH_BYTES;
 
 pub(super) struct Copier<'a> {
-    source: &'a mut RespConnection,
-    target: &'a mut RespConnection,
-    deadlines: DeadlineCommand,
+    source: &'a mut Server,
+    target: &'a mut Server,
     /// It exists while the source is followed.
     watcher: Option<&'a mut SourceWatcher>,
     /// Without it, no write waits for other regions.
@@ -45,16 +49,8 @@ impl<'a> Copier<'a> {
         pacer: Option<&'a Pacer>,
         bar: &'a ProgressBar,
     ) -> Self {
-        let ServerPair { source, target, source_deadlines, .. } = servers;
-        Self {
-            source,
-            target,
-            deadlines: *source_deadlines,
-            watcher,
-            pacer,
-            bar,
-            outcomes: Vec::new(),
-        }
+        let ServerPair { source, target, .. } = servers;
+        Self { source, target, watcher, pacer, bar, outcomes: Vec::new() }
     }
 
     /// Gives each key in the target the value and the deadline that it has in the source now.
@@ -62,12 +58,11 @@ impl<'a> Copier<'a> {
         if names.is_empty() {
             return Ok(());
         }
-        self.source.enter(pair.from)?;
+        self.source.connection.enter(pair.from)?;
         if pair.to < DATABASES {
-            self.target.enter(pair.to)?;
+            self.target.connection.enter(pair.to)?;
         }
-        let mut batch = Vec::new();
-        let mut bytes = 0;
+        let mut keys = Vec::new();
         for (name, measured) in names.iter().zip(measure(self.source, names)?) {
             match measured {
                 Err(miss) => self.record(name, Err(miss))?,
@@ -75,21 +70,20 @@ impl<'a> Copier<'a> {
                     let cause = format!("a region has no database {}", pair.to);
                     self.record(name, Err(Miss::Refused(cause)))?;
                 }
-                Ok(it) if it.is_too_long() => {
-                    self.record(name, Err(Miss::Unreadable(TOO_LARGE.to_owned())))?;
-                }
-                Ok(it) if it.needs_pieces() => self.copy_large(&it.key)?,
-                Ok(it) => {
-                    bytes += it.estimated_bytes();
-                    batch.push(it.key);
-                }
-            }
-            if bytes >= BATCH_BYTES {
-                self.copy_whole(&core::mem::take(&mut batch))?;
-                bytes = 0;
+                Ok(key) => keys.push(key),
             }
         }
-        self.copy_whole(&batch)
+        self.copy_measured(keys)
+    }
+
+    fn copy_measured(&mut self, keys: Vec<MeasuredKey>) -> Result<(), CliError> {
+        let string_bytes_max = self.target.string_bytes_max();
+        let (large, small): (Vec<_>, Vec<_>) =
+            keys.into_iter().partition(|key| key.needs_pieces(string_bytes_max));
+        for batch in batches(&small, |key| key.bytes) {
+            self.copy_whole(batch)?;
+        }
+        large.iter().try_for_each(|key| self.copy_large(key))
     }
 
     /// Deletes keys from the target's selected database. The outcomes tell which of them are certainly gone.
@@ -103,50 +97,44 @@ impl<'a> Copier<'a> {
     }
 
     /// Copies keys that one command can read.
-    fn copy_whole(&mut self, keys: &[ImportedKey]) -> Result<(), CliError> {
-        if keys.is_empty() {
-            return Ok(());
-        }
+    fn copy_whole(&mut self, keys: &[MeasuredKey]) -> Result<(), CliError> {
         let asked_at = SystemTime::now();
-        for key in keys {
-            self.source.queue(&key.read());
-            self.deadlines.ask(self.source, &key.name);
+        for MeasuredKey { key, .. } in keys {
+            self.source.connection.queue(&key.read());
+            self.source.ask_deadline(&key.name);
         }
         let mut writes = Vec::new();
-        let mut bytes = 0;
-        let mut large = Vec::new();
-        for key in keys {
-            let content = strings(self.source.reply()?);
-            let deadline = self.deadlines.read(self.source.reply()?, asked_at);
+        let mut held_bytes = 0;
+        let mut underestimated = Vec::new();
+        for measured in keys {
+            let key = &measured.key;
+            let content = strings(self.source.connection.reply()?);
+            let deadline = self.source.deadlines.read(self.source.connection.reply()?, asked_at);
             match (content, deadline) {
                 (_, Err(miss)) => self.record(&key.name, Err(miss))?,
                 (Err(error), _) => self.record(&key.name, Err(error.into()))?,
                 (Ok(all), _) if all.is_empty() => self.record(&key.name, Err(Miss::Gone))?,
-                (Ok(all), _)
-                    if key.kind != Kind::String && Parser::bytes_of(&all) > BATCH_BYTES =>
-                {
-                    large.push(key);
-                }
                 (Ok(all), Ok(deadline)) => {
-                    let write = key.replacement(&all, deadline);
-                    bytes += write.bytes.len();
-                    writes.push((key.name.clone(), write));
+                    let bytes = Parser::bytes_of(&all);
+                    let is_lone_string = key.kind == Kind::String && writes.is_empty();
+                    if is_lone_string || held_bytes + bytes <= HELD_BYTES_MAX {
+                        held_bytes += bytes;
+                        writes.push((key.name.clone(), key.replacement(&all, deadline)));
+                    } else {
+                        underestimated.push(MeasuredKey { bytes, ..measured.clone() });
+                    }
                 }
-            }
-            if bytes >= BATCH_BYTES {
-                self.write_all(&core::mem::take(&mut writes))?;
-                bytes = 0;
             }
         }
         self.confirm_source()?;
         self.write_all(&writes)?;
-        large.into_iter().try_for_each(|key| self.copy_large(key))
+        self.copy_measured(underestimated)
     }
 
     /// Fails if a followed source is no longer the same server. No reply of the source may be outstanding.
     fn confirm_source(&mut self) -> Result<(), CliError> {
         match &mut self.watcher {
-            Some(watcher) => watcher.confirm(self.source),
+            Some(watcher) => watcher.confirm(&mut self.source.connection),
             None => Ok(()),
         }
     }
@@ -154,7 +142,7 @@ impl<'a> Copier<'a> {
     /// Waits until the other regions have room for `bytes`.
     fn admit(&mut self, bytes: usize) -> Result<Option<WritePermit<'a>>, CliError> {
         let Some(pacer) = self.pacer else { return Ok(None) };
-        match pacer.admit(bytes, self.bar, || backlog::read(self.target)) {
+        match pacer.admit(bytes, self.bar, || backlog::read(&mut self.target.connection)) {
             // The write meets the same refusal, and knows whether to try again.
             Err(CliError::RedisRefused { .. }) => Ok(None),
             admitted => admitted,
@@ -171,7 +159,7 @@ impl<'a> Copier<'a> {
         let _permit = self.admit(bytes)?;
         let mut errors = Vec::new();
         for (_, write) in writes {
-            self.target.queued.extend_from_slice(&write.bytes);
+            self.target.connection.queued.extend_from_slice(&write.bytes);
         }
         for (_, write) in writes {
             errors.push(self.first_error(write)?);
@@ -189,13 +177,13 @@ impl<'a> Copier<'a> {
         let mut attempts = 0;
         loop {
             attempts += 1;
-            self.target.queued.extend_from_slice(&write.bytes);
+            self.target.connection.queued.extend_from_slice(&write.bytes);
             let Some(error) = self.first_error(write)? else { return Ok(()) };
             match error_kind(&error) {
                 // Nothing unparks this thread, and an early retry would do no harm.
                 "TRYAGAIN" if attempts < ATTEMPTS => thread::park_timeout(PAUSE),
                 "ERR" | "NOPERM" | "EXECABORT" => return Err(Miss::Refused(error)),
-                _ => return Err(self.target.refused("a write", &error).into()),
+                _ => return Err(self.target.connection.refused("a write", &error).into()),
             }
         }
     }
@@ -205,7 +193,7 @@ impl<'a> Copier<'a> {
         let is_error = |it: &&Reply| matches!(it, Reply::Error(_) | Reply::Null | Reply::NullArray);
         let mut first = None;
         for _ in 0..write.replies {
-            let error = match &self.target.reply()? {
+            let error = match &self.target.connection.reply()? {
                 Reply::Array(results) => results.iter().find(is_error).map(reason),
                 reply => is_error(&reply).then(|| reason(reply)),
             };

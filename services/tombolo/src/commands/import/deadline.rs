@@ -9,26 +9,33 @@ use super::miss::Miss;
 use crate::failure::CliError;
 
 /// The command with which a server tells a deadline.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum DeadlineCommand {
     ExpireTime,
     Ttl,
 }
 
 impl DeadlineCommand {
-    pub(super) fn probe(server: &mut RespConnection) -> Result<Self, CliError> {
-        let is_known = matches!(server.call(&[b"PEXPIRETIME", b"key"])?, Reply::Integer(_));
-        Ok(if is_known { Self::ExpireTime } else { Self::Ttl })
+    /// Returns `None` if the server has neither command.
+    pub(super) fn probe(server: &mut RespConnection) -> Result<Option<Self>, CliError> {
+        let mut ask = |command: Self| server.call(&[command.name().as_bytes(), b"key"]);
+        if let Reply::Integer(_) = ask(Self::ExpireTime)? {
+            return Ok(Some(Self::ExpireTime));
+        }
+        Ok(match ask(Self::Ttl)? {
+            Reply::Error(error) if error.starts_with("ERR unknown command") => None,
+            _ => Some(Self::Ttl),
+        })
     }
 
-    pub(super) fn ask(self, server: &mut RespConnection, name: &[u8]) {
+    pub(super) fn name(self) -> &'static str {
         match self {
-            Self::ExpireTime => server.queue(&[b"PEXPIRETIME", name]),
-            Self::Ttl => server.queue(&[b"PTTL", name]),
+            Self::ExpireTime => "PEXPIRETIME",
+            Self::Ttl => "PTTL",
         }
     }
 
-    /// Reads the reply to [`Self::ask`] as milliseconds since 1970. A key without a TTL has none.
+    /// Reads the command's reply as milliseconds since 1970. A key without a TTL has none.
     pub(super) fn read(self, reply: Reply, asked_at: SystemTime) -> Result<Option<i64>, Miss> {
         match (reply, self) {
             (Reply::Integer(-2), _) => Err(Miss::Gone),

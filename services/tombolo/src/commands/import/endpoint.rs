@@ -1,6 +1,6 @@
 //! Parses the URL of a Redis server. No error repeats it, because it may hold a password.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use percent_encoding::percent_decode_str;
@@ -11,13 +11,43 @@ use crate::failure::CliError;
 
 const PORT_DEFAULT: u16 = 6379;
 
+/// The words for one end of an import.
+#[derive(Clone, Copy)]
+pub(super) struct End {
+    pub(super) name: &'static str,
+    /// The argument that has its URL.
+    argument: &'static str,
+    pub(super) certificate_options: &'static str,
+}
+
+impl End {
+    pub(super) const SOURCE: Self = Self {
+        name: "the source",
+        argument: "the source",
+        certificate_options: "--source-cert and --source-key",
+    };
+    pub(super) const TARGET: Self = Self {
+        name: "the target",
+        argument: "--to",
+        certificate_options: "--to-cert and --to-key",
+    };
+}
+
+/// The PEM files of a connection with TLS.
+#[derive(Default)]
+pub(super) struct TlsFiles {
+    pub(super) ca: Option<PathBuf>,
+    /// The client's certificate, and its key.
+    pub(super) identity: Option<(PathBuf, PathBuf)>,
+}
+
 pub(super) struct RedisEndpoint {
+    pub(super) end: End,
     /// The scheme, the host and the port.
     pub(super) url: String,
     pub(super) host: String,
     pub(super) port: u16,
-    pub(super) has_tls: bool,
-    pub(super) ca: Option<PathBuf>,
+    pub(super) tls: Option<TlsFiles>,
     pub(super) user: Vec<u8>,
     pub(super) password: Vec<u8>,
     pub(super) database: Option<u32>,
@@ -26,17 +56,25 @@ pub(super) struct RedisEndpoint {
 }
 
 impl RedisEndpoint {
-    pub(super) fn parse(what: &str, text: &str, ca: Option<&Path>) -> Result<Self, CliError> {
-        Self::read(text, ca).ok_or_else(|| CliError::Usage {
-            detail: format!(
-                "{what} must look like redis://[USER:PASSWORD@]HOST[:PORT][/DB], with a \
+    pub(super) fn parse(end: End, text: &str, files: TlsFiles) -> Result<Self, CliError> {
+        let End { argument, certificate_options, .. } = end;
+        let has_identity = files.identity.is_some();
+        let detail = match Self::read(end, text, files) {
+            Some(endpoint) if has_identity && endpoint.tls.is_none() => {
+                format!("{certificate_options} need TLS, so {argument} must begin with rediss://")
+            }
+            Some(endpoint) => return Ok(endpoint),
+            None => format!(
+                "{argument} must look like redis://[USER:PASSWORD@]HOST[:PORT][/DB], with a \
                  percent-encoded password"
             ),
-        })
+        };
+        Err(CliError::Usage { detail })
     }
 
-    fn read(text: &str, ca: Option<&Path>) -> Option<Self> {
-        let implied = if ca.is_some() { "rediss" } else { "redis" };
+    fn read(end: End, text: &str, files: TlsFiles) -> Option<Self> {
+        let implied =
+            if files.ca.is_some() || files.identity.is_some() { "rediss" } else { "redis" };
         let (scheme, rest) = text.split_once("://").unwrap_or((implied, text));
         if !matches!(scheme, "redis" | "rediss") || rest.contains(['?', '#']) {
             return None;
@@ -49,11 +87,11 @@ impl RedisEndpoint {
             url.password().map_or(("", url.username()), |it| (url.username(), it));
         let database = url.path().strip_prefix('/').filter(|number| !number.is_empty());
         Some(Self {
+            end,
             url: format!("{scheme}://{host}:{port}"),
             host: host.trim_matches(['[', ']']).to_owned(),
             port,
-            has_tls: scheme == "rediss",
-            ca: ca.map(Path::to_owned),
+            tls: (scheme == "rediss").then_some(files),
             user: percent_decode_str(user).collect(),
             password: percent_decode_str(password).collect(),
             database: database.map(str::parse).transpose().ok()?,
@@ -73,12 +111,15 @@ mod tests {
             ("redis://p@h/", ("redis://h:6379", "h", b"", b"p", None)),
             ("rediss://u:a%2F+@[::1]:7/3", ("rediss://[::1]:7", "::1", b"u", b"a/+", Some(3))),
         ] {
-            let it = RedisEndpoint::read(text, None).unwrap();
+            let it = RedisEndpoint::read(End::SOURCE, text, TlsFiles::default()).unwrap();
             assert_eq!((&*it.url, &*it.host, &*it.user, &*it.password, it.database), expected);
         }
         for text in ["", "http://h", "redis://h/x", "redis://h?db=1", "redis://u:12#4@h", "u:1/2@h"]
         {
-            assert!(RedisEndpoint::read(text, None).is_none(), "{text}");
+            assert!(
+                RedisEndpoint::read(End::SOURCE, text, TlsFiles::default()).is_none(),
+                "{text}"
+            );
         }
     }
 }

@@ -3,7 +3,9 @@
 //! One thread does the work. This one prints the status, so the lag keeps growing on the screen while a server hangs.
 
 mod admission;
+mod databases;
 mod follower;
+mod lag;
 mod pass;
 mod refusals;
 mod session;

@@ -6,19 +6,31 @@ use tombolo_resp::Reply;
 
 use super::DATABASES;
 use super::connection::{RespConnection, reason};
+use super::stream_reads::field;
 use crate::failure::CliError;
 
-/// The fields of `INFO`. There are none if the user may not ask for them.
+/// The fields of `INFO`.
 #[derive(Default)]
 pub(super) struct ServerInfo(BTreeMap<String, String>);
 
 impl ServerInfo {
+    /// If the user may not ask for `INFO`, there are at most the fields `role` and `cluster_enabled`.
     pub(super) fn read(server: &mut RespConnection) -> Result<Self, CliError> {
         server.queue(&[b"INFO"]);
-        Self::receive(server, 1)
+        let info = Self::receive(server, 1)?;
+        if !info.0.is_empty() {
+            return Ok(info);
+        }
+        // Every user may call `HELLO`.
+        let greeting = server.call(&[b"HELLO", b"2"])?;
+        let has =
+            |name, value: &str| field(&greeting, name).is_ok_and(|it| *it == *value.as_bytes());
+        let role = if has("role", "replica") { "slave" } else { "master" };
+        let is_node = u8::from(has("mode", "cluster"));
+        Ok(Self::parse(&format!("role:{role}\ncluster_enabled:{is_node}")))
     }
 
-    /// Asks for each section by itself, as Redis demands before 7.0.
+    /// Asks for each section by itself, as Redis demands before 7.0. A refused one has no fields.
     pub(super) fn read_sections(
         server: &mut RespConnection,
         sections: &[&str],
@@ -58,6 +70,11 @@ impl ServerInfo {
         self.0.keys().map(String::as_str)
     }
 
+    /// Returns the values of the fields that have this name and a number, such as `peer0`.
+    pub(super) fn numbered(&self, name: &str) -> impl Iterator<Item = &str> {
+        (0_usize..).map_while(move |nth| self.field(&format!("{name}{nth}")))
+    }
+
     /// Returns a text that changes when the server restarts or is replaced.
     ///
     /// A region keeps its `run_id` in a restart. A replica keeps it when it loads the data of another master.
@@ -78,7 +95,9 @@ impl ServerInfo {
 
     /// Returns the databases that may have keys: the listed ones, if the list is complete.
     pub(super) fn used_databases(&self, server: &mut RespConnection) -> Result<Vec<u32>, CliError> {
-        if self.0.is_empty() || self.field("tombolo_all_keys_counted") == Some("0") {
+        if self.field("redis_version").is_none()
+            || self.field("tombolo_all_keys_counted") == Some("0")
+        {
             selectable_databases(server)
         } else {
             Ok(self.listed_databases())
@@ -87,9 +106,8 @@ impl ServerInfo {
 
     /// Returns one of the counts of a database, such as `keys`.
     pub(super) fn count(&self, database: u32, name: &str) -> u64 {
-        let counts = self.field(&format!("db{database}")).unwrap_or_default().split(',');
-        let mut counts = counts.filter_map(|count| count.split_once('='));
-        counts.find(|(known, _)| *known == name).and_then(|(_, it)| it.parse().ok()).unwrap_or(0)
+        let counts = self.field(&format!("db{database}")).unwrap_or_default();
+        part(counts, name).and_then(|count| count.parse().ok()).unwrap_or(0)
     }
 
     /// Returns the number of hashes in `database` whose fields have TTLs of their own.
@@ -97,6 +115,11 @@ impl ServerInfo {
         // Redis and Valkey name this count differently.
         self.count(database, "subexpiry").max(self.count(database, "keys_with_volatile_items"))
     }
+}
+
+/// Returns one part of a value such as `keys=2,expires=1`.
+pub(super) fn part<'a>(value: &'a str, name: &str) -> Option<&'a str> {
+    value.split(',').find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='))
 }
 
 pub(super) fn selectable_databases(server: &mut RespConnection) -> Result<Vec<u32>, CliError> {

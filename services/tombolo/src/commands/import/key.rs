@@ -3,17 +3,24 @@
 use tombolo_datatypes::redis::Kind;
 use tombolo_resp::{Bytes, Reply, encode_request};
 
-use super::connection::{RespConnection, reason, strings};
+use super::connection::reason;
 use super::miss::Miss;
-use crate::client::ANSWER_BYTES_MAX;
+use super::server::Server;
 use crate::failure::CliError;
 
-/// The number of elements that one command asks for.
+/// The number of elements that one command reads or writes at most.
 pub(super) const PIECE_ELEMENTS: usize = 1_000;
-/// The size at which a pipeline is sent, and a piece of a collection ends.
+/// The size of the replies that a pipeline asks for, and of a piece of a large key.
 pub(super) const BATCH_BYTES: usize = 1 << 20;
-/// The assumed size of an element that has not been read.
-const ELEMENT_BYTES: usize = 128;
+/// The elements that `MEMORY USAGE` visits, while the server does nothing else. In a list or a stream, it counts nodes.
+const SAMPLES: &[u8] = b"100000";
+/// An element can take this much more in a reply than in memory, by its framing and its numbers as text.
+const FRAMING_BYTES: usize = 48;
+/// Redis's compression shrinks nothing by more than this.
+const COMPRESSION_RATIO_MAX: usize = 100;
+/// Without `MEMORY USAGE`, the assumed size of an element: on a server with a memory limit, and on any other.
+const CAUTIOUS_ELEMENT_BYTES: usize = BATCH_BYTES / 3 - FRAMING_BYTES;
+const USUAL_ELEMENT_BYTES: usize = 128;
 
 #[derive(Clone)]
 pub(super) struct ImportedKey {
@@ -21,101 +28,97 @@ pub(super) struct ImportedKey {
     pub(super) kind: Kind,
 }
 
+#[derive(Clone)]
 pub(super) struct MeasuredKey {
     pub(super) key: ImportedKey,
     /// The bytes of a string, or the number of elements.
     pub(super) length: usize,
+    /// The size of a reply with the whole key, estimated from above.
+    pub(super) bytes: usize,
 }
 
 impl MeasuredKey {
     /// False if one command reads the key, and one transaction writes it.
-    pub(super) fn needs_pieces(&self) -> bool {
-        self.key.kind == Kind::Stream
-            || self.key.kind != Kind::String && self.length > PIECE_ELEMENTS
-    }
-
-    /// True if no reply may hold the key. A few stored bits can make a string of 512 MiB.
-    pub(super) fn is_too_long(&self) -> bool {
-        self.key.kind == Kind::String && self.length as u64 > ANSWER_BYTES_MAX
-    }
-
-    pub(super) fn estimated_bytes(&self) -> usize {
-        if self.key.kind == Kind::String { self.length } else { self.length * ELEMENT_BYTES }
+    pub(super) fn needs_pieces(&self, string_bytes_max: usize) -> bool {
+        match self.key.kind {
+            Kind::String => self.length > string_bytes_max,
+            Kind::Stream => true,
+            _ => self.length > PIECE_ELEMENTS || self.bytes > BATCH_BYTES,
+        }
     }
 }
 
-/// Returns the type and the length of each key, in the order of `names`.
+/// Splits `items` into batches of at most [`BATCH_BYTES`]. A larger item is a batch by itself.
+pub(super) fn batches<T>(items: &[T], bytes_of: impl Fn(&T) -> usize) -> Vec<&[T]> {
+    let mut batches = Vec::new();
+    let mut rest = items;
+    while !rest.is_empty() {
+        let mut bytes = 0_usize;
+        let fits = |item: &&T| {
+            bytes = bytes.saturating_add(bytes_of(item));
+            bytes <= BATCH_BYTES
+        };
+        let (batch, later) = rest.split_at(rest.iter().take_while(fits).count().max(1));
+        batches.push(batch);
+        rest = later;
+    }
+    batches
+}
+
+/// Returns the type, the length and the size of each key, in the order of `names`.
 pub(super) fn measure(
-    server: &mut RespConnection,
+    server: &mut Server,
     names: &[Bytes],
 ) -> Result<Vec<Result<MeasuredKey, Miss>>, CliError> {
     for name in names {
-        server.queue(&[b"TYPE", name]);
+        server.connection.queue(&[b"TYPE", name]);
     }
     let mut keys = Vec::with_capacity(names.len());
     for name in names {
-        let kind = match server.reply()? {
+        let kind = match server.connection.reply()? {
             Reply::Status(kind) if kind == "none" => Err(Miss::Gone),
             Reply::Status(kind) => (Kind::ALL.into_iter().find(|it| it.name() == kind))
                 .ok_or_else(|| Miss::Refused(format!("the type {kind} is not supported"))),
             other => Err(reason(&other).into()),
         };
         let key = kind.map(|kind| ImportedKey { name: name.clone(), kind });
-        keys.push(key.map(|key| MeasuredKey { key, length: 0 }));
+        keys.push(key.map(|key| MeasuredKey { key, length: 0, bytes: 0 }));
     }
-    for measured in keys.iter().flatten() {
-        server.queue(&measured.key.length());
+    for MeasuredKey { key, .. } in keys.iter().flatten() {
+        server.connection.queue(&key.length());
+        if key.kind != Kind::String {
+            server.connection.queue(&[b"MEMORY", b"USAGE", &key.name, b"SAMPLES", SAMPLES]);
+        }
     }
     for measured in keys.iter_mut().flatten() {
         // The read reports an error.
-        if let Reply::Integer(length) = server.reply()? {
-            measured.length = usize::try_from(length).unwrap_or_default();
-        }
+        measured.length = count(&server.connection.reply()?).unwrap_or_default();
+        measured.bytes = if measured.key.kind == Kind::String {
+            measured.length
+        } else {
+            let usage = count(&server.connection.reply()?);
+            reply_bytes(server, measured, usage)
+        };
     }
     Ok(keys)
 }
 
-/// A reader of a large hash, set, sorted set or list.
-pub(super) struct KeyPieces<'a> {
-    key: &'a ImportedKey,
-    cursor: Bytes,
-    list_index: usize,
-    has_ended: bool,
+/// Estimates the reply with a whole collection from its `MEMORY USAGE`.
+fn reply_bytes(server: &Server, collection: &MeasuredKey, usage: Option<usize>) -> usize {
+    let for_each_element = |bytes: usize| collection.length.saturating_mul(bytes);
+    let content = match usage {
+        Some(bytes) if collection.key.kind == Kind::List && server.compresses_lists => {
+            bytes.saturating_mul(COMPRESSION_RATIO_MAX)
+        }
+        Some(bytes) => bytes,
+        None if server.has_memory_limit() => for_each_element(CAUTIOUS_ELEMENT_BYTES),
+        None => for_each_element(USUAL_ELEMENT_BYTES),
+    };
+    content.saturating_add(for_each_element(FRAMING_BYTES))
 }
 
-impl<'a> KeyPieces<'a> {
-    pub(super) fn new(key: &'a ImportedKey) -> Self {
-        Self { key, cursor: Bytes::from(*b"0"), list_index: 0, has_ended: false }
-    }
-
-    /// Returns the strings of the next piece, which may be empty.
-    pub(super) fn next_piece(
-        &mut self,
-        server: &mut RespConnection,
-    ) -> Result<Option<Vec<Bytes>>, Miss> {
-        if self.has_ended {
-            return Ok(None);
-        }
-        let name = &self.key.name;
-        let Some(scan) = self.key.scan() else {
-            let first = self.list_index.to_string();
-            self.list_index += PIECE_ELEMENTS;
-            let last = (self.list_index - 1).to_string();
-            let piece =
-                strings(server.call(&[b"LRANGE", name, first.as_bytes(), last.as_bytes()])?)?;
-            self.has_ended = piece.len() < PIECE_ELEMENTS;
-            return Ok(Some(piece));
-        };
-        let count = PIECE_ELEMENTS.to_string();
-        let mut piece =
-            strings(server.call(&[scan, name, &self.cursor, b"COUNT", count.as_bytes()])?)?;
-        if piece.is_empty() {
-            return Ok(None);
-        }
-        self.cursor = piece.remove(0);
-        self.has_ended = *self.cursor == *b"0";
-        Ok(Some(piece))
-    }
+fn count(reply: &Reply) -> Option<usize> {
+    if let Reply::Integer(count) = reply { usize::try_from(*count).ok() } else { None }
 }
 
 /// Encoded commands that take effect together.
@@ -156,24 +159,23 @@ impl ImportedKey {
         [command.as_bytes(), &self.name]
     }
 
+    /// Reads the whole key.
     pub(super) fn read(&self) -> Vec<&[u8]> {
         match self.kind {
             Kind::String => vec![b"GET", &self.name],
             Kind::Hash => vec![b"HGETALL", &self.name],
             Kind::Set => vec![b"SMEMBERS", &self.name],
-            Kind::SortedSet => vec![b"ZRANGE", &self.name, b"0", b"-1", b"WITHSCORES"],
-            Kind::List => vec![b"LRANGE", &self.name, b"0", b"-1"],
+            Kind::SortedSet | Kind::List => self.range(b"0", b"-1"),
             Kind::Stream => vec![b"XRANGE", &self.name, b"-", b"+"],
         }
     }
 
-    /// Returns the command that reads elements by a cursor, if the type has one.
-    fn scan(&self) -> Option<&'static [u8]> {
+    /// Reads a part of a string, a sorted set or a list.
+    pub(super) fn range<'a>(&'a self, first: &'a [u8], last: &'a [u8]) -> Vec<&'a [u8]> {
         match self.kind {
-            Kind::Hash => Some(b"HSCAN"),
-            Kind::Set => Some(b"SSCAN"),
-            Kind::SortedSet => Some(b"ZSCAN"),
-            Kind::String | Kind::List | Kind::Stream => None,
+            Kind::String => vec![b"GETRANGE", &self.name, first, last],
+            Kind::SortedSet => vec![b"ZRANGE", &self.name, first, last, b"WITHSCORES"],
+            _ => vec![b"LRANGE", &self.name, first, last],
         }
     }
 
@@ -192,6 +194,15 @@ impl ImportedKey {
         if self.kind == Kind::SortedSet {
             // A score follows its member in a reply, and precedes it in a command.
             words[2..].reverse();
+        }
+        words
+    }
+
+    /// Adds the strings of a piece.
+    pub(super) fn append<'a>(&'a self, strings: &'a [Bytes]) -> Vec<&'a [u8]> {
+        let mut words = self.write(strings);
+        if self.kind == Kind::String {
+            words[0] = b"APPEND";
         }
         words
     }

@@ -9,12 +9,16 @@ use tombolo_resp::Reply;
 use super::copier::Copier;
 use super::info::selectable_databases;
 use super::miss::{Miss, about_key};
+use super::replication::{ReplicationState, await_replicated};
 use super::route::{DatabasePair, Route, ServerPair};
 use super::scan::KeyScan;
 use crate::cli::OutputFormat;
 use crate::commands::pacer::Pacer;
 use crate::failure::CliError;
 use crate::output::{Printer, print_note, progress};
+
+/// The wait for the target's other regions, before those that lack the keys are named.
+const IMPORT_REPLICATION_WAIT: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
 struct CopyCounts {
@@ -25,15 +29,16 @@ struct CopyCounts {
 
 pub(super) fn run(route: &Route, printer: &mut Printer) -> Result<(), CliError> {
     let mut servers = route.open()?;
-    if servers.source_info.field("cluster_enabled") == Some("1") {
-        print_note("the source is one node of a Redis Cluster; import each of its masters");
+    servers.print_warnings();
+    for gap in ReplicationState::read(&mut servers.source)?.cut_off() {
+        print_note(&format!("{}; the copy may be out of date", gap.cause));
     }
     let mut databases = match route.from.database {
         Some(database) => vec![database],
-        None => servers.source_info.listed_databases(),
+        None => servers.source.info.listed_databases(),
     };
     if databases.is_empty() {
-        databases = selectable_databases(&mut servers.source)?;
+        databases = selectable_databases(&mut servers.source.connection)?;
     }
     let bar = progress(None);
     bar.enable_steady_tick(Duration::from_millis(100));
@@ -57,7 +62,10 @@ pub(super) fn run(route: &Route, printer: &mut Printer) -> Result<(), CliError> 
         failure: Box::new(failure),
         advice: "The import is incomplete. Run the command again.".to_owned(),
     })?;
-    let has_expiring_fields = route.note_expiring_fields(&servers.source_info);
+    for gap in await_replicated(&mut servers.target, IMPORT_REPLICATION_WAIT)? {
+        print_note(&format!("{}; do not switch before --compare exits with 0", gap.cause));
+    }
+    let has_expiring_fields = route.note_expiring_fields(&servers.source.info);
     if failed > 0 {
         return Err(CliError::PartialLoad { failed, seen: written + gone + failed, code: 4 });
     }
@@ -71,14 +79,14 @@ fn copy_database(
     bar: &ProgressBar,
     counts: &mut CopyCounts,
 ) -> Result<(), CliError> {
-    servers.source.enter(pair.from)?;
-    let total = match servers.source.call(&[b"DBSIZE"])? {
+    servers.source.connection.enter(pair.from)?;
+    let total = match servers.source.connection.call(&[b"DBSIZE"])? {
         Reply::Integer(total) => format!(" of {total}"),
         _ => String::new(),
     };
     let mut scan = KeyScan::new(pair.from);
     let mut seen = 0;
-    while let Some(names) = scan.next_page(&mut servers.source)? {
+    while let Some(names) = scan.next_page(&mut servers.source.connection)? {
         bar.set_message(format!("database {}: {seen}{total} keys", pair.from));
         seen += names.len();
         let mut copier = Copier::new(servers, None, Some(pacer), bar);

@@ -1,4 +1,4 @@
-//! These functions read a stream in pages, with commands that Redis 5 has.
+//! These functions read the groups of a stream, with commands that Redis 5 has.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
@@ -9,21 +9,16 @@ use super::connection::{RespConnection, reason};
 use super::key::PIECE_ELEMENTS;
 use super::miss::Miss;
 
-/// A reader of rows that begin with ids. Its command has the words `before`, the first id, `after` and the count.
-pub(super) struct StreamRows<'a> {
-    before: Vec<&'a [u8]>,
-    after: &'static [&'static [u8]],
+/// A reader of a group's pending entries. A row has the id, the consumer, the idle time and the number of deliveries.
+pub(super) struct PendingRows<'a> {
+    name: &'a [u8],
+    group: &'a [u8],
     next: Option<StreamId>,
 }
 
-impl<'a> StreamRows<'a> {
-    pub(super) fn entries(name: &'a [u8]) -> Self {
-        Self { before: vec![b"XRANGE", name], after: &[b"+", b"COUNT"], next: Some(StreamId::MIN) }
-    }
-
-    /// A row has the id, the consumer, the idle time and the number of deliveries.
-    pub(super) fn pending(name: &'a [u8], group: &'a [u8]) -> Self {
-        Self { before: vec![b"XPENDING", name, group], after: &[b"+"], next: Some(StreamId::MIN) }
+impl<'a> PendingRows<'a> {
+    pub(super) fn new(name: &'a [u8], group: &'a [u8]) -> Self {
+        Self { name, group, next: Some(StreamId::MIN) }
     }
 
     /// Returns no rows at the end.
@@ -33,8 +28,8 @@ impl<'a> StreamRows<'a> {
     ) -> Result<Vec<Vec<Reply>>, Miss> {
         let Some(first) = self.next.take().map(|id| id.to_string()) else { return Ok(Vec::new()) };
         let count = PIECE_ELEMENTS.to_string();
-        let read =
-            [&self.before[..], &[first.as_bytes()], self.after, &[count.as_bytes()]].concat();
+        let read: [&[u8]; 6] =
+            [b"XPENDING", self.name, self.group, first.as_bytes(), b"+", count.as_bytes()];
         let rows = array(server.call(&read)?)?.into_iter().map(array);
         let rows = rows.collect::<Result<Vec<_>, _>>()?;
         // A short page is the last. A busy writer could otherwise keep the reader going for ever.
@@ -49,12 +44,16 @@ impl<'a> StreamRows<'a> {
 pub(super) enum PendingEntries {
     All,
     /// Only those that the stream still holds. No command can copy the others.
-    Held,
+    Held {
+        /// The number of entries that may be read at once.
+        per_read: usize,
+    },
 }
 
 /// Returns a hash of the groups' positions, consumers and pending entries, or `None` if there is no group.
 ///
-/// It leaves out idle times, which grow by themselves.
+/// It leaves out idle times, which grow by themselves. It also leaves out the consumer with the empty name: in a copy,
+/// that one owns the entries which `XNACK` has released.
 pub(super) fn digest_of_groups(
     server: &mut RespConnection,
     name: &[u8],
@@ -66,16 +65,19 @@ pub(super) fn digest_of_groups(
         let group = field(info, "name")?;
         (&group, field(info, "last-delivered-id")?).hash(&mut hasher);
         for consumer in array(server.call(&[b"XINFO", b"CONSUMERS", name, &group])?)? {
-            field(&consumer, "name")?.hash(&mut hasher);
+            let consumer = field(&consumer, "name")?;
+            if !consumer.is_empty() {
+                consumer.hash(&mut hasher);
+            }
         }
-        let mut pending = StreamRows::pending(name, &group);
+        let mut pending = PendingRows::new(name, &group);
         loop {
             let mut rows = pending.next_page(server)?;
             if rows.is_empty() {
                 break;
             }
-            if covered == PendingEntries::Held {
-                rows = held(server, name, rows)?;
+            if let PendingEntries::Held { per_read } = covered {
+                rows = held(server, name, &rows, per_read)?;
             }
             for row in rows {
                 [0, 1, 3].map(|column| row.get(column).and_then(text)).hash(&mut hasher);
@@ -88,16 +90,19 @@ pub(super) fn digest_of_groups(
 fn held(
     server: &mut RespConnection,
     name: &[u8],
-    pending: Vec<Vec<Reply>>,
+    pending: &[Vec<Reply>],
+    per_read: usize,
 ) -> Result<Vec<Vec<Reply>>, Miss> {
-    for row in &pending {
-        let id = row.first().and_then(text).unwrap_or_default();
-        server.queue(&[b"XRANGE", name, &id, &id]);
-    }
     let mut rows = Vec::new();
-    for row in pending {
-        if server.reply()? != Reply::Array(Vec::new()) {
-            rows.push(row);
+    for asked in pending.chunks(per_read) {
+        for row in asked {
+            let id = row.first().and_then(text).unwrap_or_default();
+            server.queue(&[b"XRANGE", name, &id, &id]);
+        }
+        for row in asked {
+            if server.reply()? != Reply::Array(Vec::new()) {
+                rows.push(row.clone());
+            }
         }
     }
     Ok(rows)

@@ -9,19 +9,18 @@ mod dirty;
 mod groups;
 mod setting;
 mod signs;
+mod subscription;
 
-use tombolo_resp::{Bytes, Reply};
+use tombolo_resp::Bytes;
 
 use self::dirty::DirtyKeys;
 use self::groups::GroupPoll;
 pub(super) use self::setting::note_unverified_setting;
-use super::connection::{RespConnection, reason};
+use self::subscription::Subscription;
+use super::connection::RespConnection;
 use super::endpoint::RedisEndpoint;
 use super::info::ServerInfo;
 use crate::failure::CliError;
-
-/// It matches the channels of both `K` and `E`, so either letter will do.
-const PATTERN: &str = "__key*@*__:*";
 
 /// A database of the source, and a key in it.
 pub(super) type SourceKey = (u32, Bytes);
@@ -36,10 +35,8 @@ pub(super) enum Repair {
 }
 
 pub(super) struct SourceWatcher {
-    subscription: RespConnection,
+    subscription: Subscription,
     identity: String,
-    /// The only followed database, if the source's URL names one.
-    database: Option<u32>,
     /// False if the source refuses `CONFIG GET`.
     pub(super) shows_setting: bool,
     dirty: DirtyKeys,
@@ -59,18 +56,14 @@ impl SourceWatcher {
         source: &mut RespConnection,
         identity: &str,
     ) -> Result<Self, CliError> {
-        let mut subscription = RespConnection::open(endpoint)?;
-        check_identity(&ServerInfo::read(&mut subscription)?, identity)?;
+        let mut connection = RespConnection::open(endpoint)?;
+        check_identity(&ServerInfo::read(&mut connection)?, identity)?;
         let sample = ServerInfo::read_sections(source, &["all"])?;
         check_identity(&sample, identity)?;
         let shows_setting = setting::check(source)?;
-        if let Reply::Error(error) = subscription.call(&[b"PSUBSCRIBE", PATTERN.as_bytes()])? {
-            return Err(subscription.refused(&format!("PSUBSCRIBE {PATTERN}"), &error));
-        }
         Ok(Self {
-            subscription,
+            subscription: Subscription::start(connection, endpoint.database)?,
             identity: identity.to_owned(),
-            database: endpoint.database,
             shows_setting,
             dirty: DirtyKeys::default(),
             groups: GroupPoll::new(),
@@ -106,7 +99,7 @@ impl SourceWatcher {
 
     /// Fails unless the same server has answered the reads so far. A proxy can swap it and keep the connection.
     ///
-    /// It also reads the waiting events, because a source disconnects a subscriber that leaves too many unread.
+    /// It also marks the keys that have changed so far.
     pub(super) fn confirm(&mut self, source: &mut RespConnection) -> Result<(), CliError> {
         let info = ServerInfo::read_sections(source, &["server", "replication"])?;
         check_identity(&info, &self.identity)?;
@@ -151,29 +144,16 @@ impl SourceWatcher {
         &self.sample
     }
 
-    /// Reads the events up to the reply to a `PING`, which follows those of all earlier writes.
     fn read_events(&mut self) -> Result<(), CliError> {
-        self.subscription.queue(&[b"PING"]);
-        loop {
-            let reply = self.subscription.reply()?;
-            let Reply::Array(parts) = &reply else {
-                if matches!(reply, Reply::Status(_)) {
-                    return Ok(());
-                }
-                return Err(self.subscription.refused("PING", &reason(&reply)));
-            };
-            match &parts[..] {
-                [Reply::Bulk(kind), _] if **kind == *b"pong" => return Ok(()),
-                [_, _, Reply::Bulk(channel), Reply::Bulk(message)] => {
-                    let Some(key) = changed_key(channel, message) else { continue };
-                    self.events += 1;
-                    if self.database.is_none_or(|followed| followed == key.0) {
-                        self.mark(key);
-                    }
-                }
-                _ => return Err(self.subscription.refused("PING", &reason(&reply))),
-            }
+        let mut events = self.subscription.take_events()?;
+        self.events += events.count;
+        if events.has_lost_keys {
+            self.repair = Some(Repair::DeleteAndCopy);
         }
+        for key in events.keys.take() {
+            self.mark(key);
+        }
+        Ok(())
     }
 }
 
@@ -189,17 +169,4 @@ fn check_identity(info: &ServerInfo, expected: &str) -> Result<(), CliError> {
              data before you follow it again"
         ),
     })
-}
-
-/// Returns the key of an event. The follower's own reads raise `keymiss`, which changes nothing.
-fn changed_key(channel: &[u8], message: &Bytes) -> Option<SourceKey> {
-    let (kind, rest) = channel.split_at_checked("__keyevent@".len())?;
-    let (number, rest) = rest.split_at(rest.iter().position(|byte| *byte == b'_')?);
-    let database = str::from_utf8(number).ok()?.parse().ok()?;
-    let subject = rest.strip_prefix(b"__:")?;
-    match kind {
-        b"__keyevent@" if subject != b"keymiss" => Some((database, message.clone())),
-        b"__keyspace@" if **message != *b"keymiss" => Some((database, subject.into())),
-        _ => None,
-    }
 }

@@ -1,23 +1,36 @@
 //! `tombolo import` copies the keys of a real Redis, and those of a region.
 
+mod access;
 mod compare;
 mod follow;
+mod large;
 mod load;
+mod memory;
 mod pair;
 mod relay;
+mod replication;
 mod safety;
+mod versions;
 mod way_back;
 
 use serde_json::json;
 use tombolo_resp::Reply;
 
-use self::pair::{RunningFollower, await_equal};
 use super::rest::{export, fill};
 use super::{start_alone, start_redis};
-use crate::demo::secure_demo;
-use crate::support::{CliRun, RespClient, base_port};
+use crate::support::{CliRun, RespClient};
 
+/// The warning of each command whose source predates Redis 7.2.
+const TOUCH_WARNING: &str = "lacks or refuses CLIENT NO-TOUCH";
+
+/// Runs `tombolo import`, and leaves out [`TOUCH_WARNING`].
 fn import(arguments: &str) -> CliRun {
+    let run = import_with_all_notes(arguments);
+    let errors = run.errors.split_inclusive('\n').filter(|line| !line.contains(TOUCH_WARNING));
+    CliRun { errors: errors.collect(), ..run }
+}
+
+fn import_with_all_notes(arguments: &str) -> CliRun {
     CliRun::standalone(&format!("import {arguments}").split(' ').collect::<Vec<_>>())
 }
 
@@ -88,8 +101,8 @@ fn an_import_names_the_keys_that_it_cannot_copy_and_leaves_no_part_of_them() {
     for line in [
         "SET good 1 EX 7200",
         &format!("XADD stream * f {}", "x".repeat(2 << 20)),
-        "SETRANGE string 2000000 x",
-        "SETRANGE huge 70000000 x",
+        &format!("SET string {}", "x".repeat(2_000_000)),
+        "EVAL redis.call('SET','huge',string.rep('x',7e7)) 0",
         &format!("SET {long} 1"),
         &format!("RPUSH list {} {}", numbered(1_000, &|n| n.to_string()), "x".repeat(2 << 20)),
         "SELECT 16",
@@ -105,55 +118,4 @@ fn an_import_names_the_keys_that_it_cannot_copy_and_leaves_no_part_of_them() {
     let mut target = RespClient::connect(to).unwrap();
     assert_eq!(target.call("KEYS *"), Reply::Array(vec![Reply::bulk("good")]));
     assert!(matches!(target.call("TTL good"), Reply::Integer(3_600..=7_200)));
-}
-
-#[test]
-fn a_collection_that_is_too_large_to_rename_is_announced_and_copied_in_place() {
-    let root = tempfile::tempdir().unwrap();
-    // A change then holds 8 MiB.
-    let cluster = start_alone(&|settings| {
-        settings.items.item_bytes_max = 1 << 20;
-        settings.items.redis_bytes_max = 16 << 20;
-    });
-    let (_redis, from, mut source) = start_redis(root.path(), &[]);
-    source.set_up(&format!("SADD set {}", numbered(9, &|n| n.to_string().repeat(1_000_000))));
-    source.set_up("PEXPIREAT set 4102444800001");
-    let run = import(&format!("{from} --to {}", cluster.at("a").redis()));
-    assert!(run.code == 0 && run.errors.contains("\"set\": copying it in place"), "{run:?}");
-    for line in ["KEYS *", "SCARD set", "PEXPIRETIME set"] {
-        assert_eq!(RespClient::to(cluster.at("a")).call(line), source.call(line));
-    }
-}
-
-#[test]
-fn an_import_uses_tls_tokens_and_passwords_and_shows_no_secret() {
-    let root = tempfile::tempdir().unwrap();
-    let port = base_port(1);
-    let (_demo, ca, token) = secure_demo(root.path(), port, &["us-east"]);
-    let (_redis, from, mut source) = start_redis(root.path(), &[]);
-    source.set_up("SET k v");
-    source.set_up("ACL SETUSER reader on >sesame/ ~* +@read +select");
-    let region = format!("127.0.0.1:{}", port + 4);
-    for (source, code) in [
-        (format!("redis://reader:sesame%2F@{from}"), 0),
-        (format!("redis://reader:sesame@{from}"), 4),
-        (format!("redis://reader:sesame/@{from}"), 2),
-    ] {
-        let run = import(&format!("{source} --to {region} --ca {ca} --token {token}")).expect(code);
-        assert!(!run.errors.contains("sesame"), "{run:?}");
-    }
-    assert!(import(&format!("{from} --to {region} --ca {ca}")).expect(4).errors.contains("NOAUTH"));
-    source.set_up("DEL k");
-    let back = format!("rediss://:{token}@{region} --to {from}");
-    let untrusted = import(&back);
-    assert!(untrusted.code != 0 && !untrusted.errors.contains(&token), "{untrusted:?}");
-    import(&format!("{back} --source-ca {ca}")).expect(0);
-    assert_eq!(source.call("GET k"), Reply::bulk("v"));
-
-    source.set_up("CONFIG SET notify-keyspace-events EA");
-    let forth = format!("{from} --to {region} --ca {ca} --token {token}");
-    let mut follower = RunningFollower::start(&forth);
-    source.set_up("RENAME k renamed");
-    await_equal(&format!("{back} --source-ca {ca}"));
-    follower.process.stop();
 }

@@ -113,7 +113,7 @@ fn an_import_a_whole_export_and_a_restart_keep_entries_and_groups() {
     source.set_up("PEXPIREAT s 4102444800000; XGROUP CREATE empty g $ MKSTREAM");
     let region = cluster.at("a");
     CliRun::standalone(&["import", &from.to_string(), "--to", &region.redis().to_string()])
-        .expect(0);
+        .expect_notes();
     let entries =
         json!([{"id": "1-0", "fields": ["a", "1", "a", "2"]}, {"id": "2-0", "fields": ["b", "3"]}]);
     assert_eq!(

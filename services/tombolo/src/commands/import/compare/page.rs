@@ -1,4 +1,4 @@
-//! A page of keys is compared in pipelines on both servers: types, lengths, and then contents with deadlines.
+//! A page of keys is compared in pipelines on both servers: types, sizes, and then contents with deadlines.
 
 use std::fmt;
 use std::time::{Duration, SystemTime};
@@ -8,10 +8,10 @@ use tombolo_resp::Bytes;
 
 use super::values::{difference_in_pieces, has_equal_content};
 use crate::commands::import::connection::strings;
-use crate::commands::import::deadline::DeadlineCommand;
-use crate::commands::import::key::{BATCH_BYTES, ImportedKey, measure};
+use crate::commands::import::key::{ImportedKey, MeasuredKey, batches, measure};
 use crate::commands::import::miss::Miss;
 use crate::commands::import::route::ServerPair;
+use crate::commands::import::server::WHOLE_STRING_BYTES_MAX;
 use crate::failure::CliError;
 
 /// Deadlines that are this close count as equal. Before Redis 7, they are derived from the time that is left.
@@ -70,21 +70,18 @@ impl fmt::Display for KeyDifference {
 
 struct PageComparison<'a> {
     servers: &'a mut ServerPair,
-    target_deadlines: DeadlineCommand,
     found: Vec<(Bytes, KeyDifference)>,
 }
 
 /// Returns those of `names` that differ between the selected databases.
 pub(super) fn differences(
     servers: &mut ServerPair,
-    target_deadlines: DeadlineCommand,
     names: &[Bytes],
 ) -> Result<Vec<(Bytes, KeyDifference)>, CliError> {
     let in_source = measure(&mut servers.source, names)?;
     let in_target = measure(&mut servers.target, names)?;
-    let mut page = PageComparison { servers, target_deadlines, found: Vec::new() };
-    let mut batch = Vec::new();
-    let mut bytes = 0;
+    let mut page = PageComparison { servers, found: Vec::new() };
+    let mut small = Vec::new();
     for (name, sides) in names.iter().zip(in_source.into_iter().zip(in_target)) {
         let verdict = match sides {
             (Err(Miss::Gone), Err(Miss::Gone)) => Ok(None),
@@ -94,42 +91,48 @@ pub(super) fn differences(
             (Ok(source), Ok(target)) if source.key.kind != target.key.kind => {
                 Ok(Some(KeyDifference::Type { source: source.key.kind, target: target.key.kind }))
             }
-            // Two encodings of one HyperLogLog have different lengths.
-            (Ok(source), Ok(target))
-                if source.length != target.length && source.key.kind != Kind::String =>
-            {
+            (Ok(source), Ok(target)) if has_other_length(&source, &target) => {
                 Ok(Some(KeyDifference::Value))
             }
-            (Ok(source), Ok(_)) if source.needs_pieces() => page.compare_large(&source.key),
+            (Ok(source), Ok(target)) if is_large(&source) || is_large(&target) => {
+                page.compare_large(&source, &target)
+            }
             (Ok(source), Ok(target)) => {
-                bytes += source.estimated_bytes().max(target.estimated_bytes());
-                batch.push(source.key);
+                small.push(MeasuredKey { bytes: source.bytes.max(target.bytes), ..source });
                 Ok(None)
             }
         };
         page.record(name, verdict)?;
-        if bytes >= BATCH_BYTES {
-            page.compare_whole(&core::mem::take(&mut batch))?;
-            bytes = 0;
-        }
     }
-    page.compare_whole(&batch)?;
+    for batch in batches(&small, |key| key.bytes) {
+        page.compare_whole(batch)?;
+    }
     Ok(page.found)
+}
+
+fn is_large(key: &MeasuredKey) -> bool {
+    key.needs_pieces(WHOLE_STRING_BYTES_MAX)
+}
+
+/// Ignores the lengths of short strings, because two encodings of one HyperLogLog differ in them.
+fn has_other_length(source: &MeasuredKey, target: &MeasuredKey) -> bool {
+    source.length != target.length
+        && (source.key.kind != Kind::String || is_large(source) || is_large(target))
 }
 
 impl PageComparison<'_> {
     /// Compares keys that one command can read.
-    fn compare_whole(&mut self, keys: &[ImportedKey]) -> Result<(), CliError> {
+    fn compare_whole(&mut self, keys: &[MeasuredKey]) -> Result<(), CliError> {
         let asked_at = SystemTime::now();
-        for key in keys {
+        for MeasuredKey { key, .. } in keys {
             let read = key.read();
-            self.servers.source.queue(&read);
-            self.servers.target.queue(&read);
+            self.servers.source.connection.queue(&read);
+            self.servers.target.connection.queue(&read);
             self.ask_deadlines(key);
         }
-        for key in keys {
-            let source = strings(self.servers.source.reply()?);
-            let target = strings(self.servers.target.reply()?);
+        for MeasuredKey { key, .. } in keys {
+            let source = strings(self.servers.source.connection.reply()?);
+            let target = strings(self.servers.target.connection.reply()?);
             let of_deadlines = self.compare_deadlines(asked_at);
             let verdict = match (source, target) {
                 _ if matches!(of_deadlines, Err(Miss::Stopped(_))) => of_deadlines,
@@ -144,22 +147,23 @@ impl PageComparison<'_> {
         Ok(())
     }
 
-    fn compare_large(&mut self, key: &ImportedKey) -> KeyVerdict {
-        if let Some(difference) = difference_in_pieces(self.servers, key)? {
+    fn compare_large(&mut self, source: &MeasuredKey, target: &MeasuredKey) -> KeyVerdict {
+        if let Some(difference) = difference_in_pieces(self.servers, source, target)? {
             return Ok(Some(difference));
         }
-        self.ask_deadlines(key);
+        self.ask_deadlines(&source.key);
         self.compare_deadlines(SystemTime::now())
     }
 
     fn ask_deadlines(&mut self, key: &ImportedKey) {
-        self.servers.source_deadlines.ask(&mut self.servers.source, &key.name);
-        self.target_deadlines.ask(&mut self.servers.target, &key.name);
+        self.servers.source.ask_deadline(&key.name);
+        self.servers.target.ask_deadline(&key.name);
     }
 
     fn compare_deadlines(&mut self, asked_at: SystemTime) -> KeyVerdict {
-        let source = self.servers.source_deadlines.read(self.servers.source.reply()?, asked_at);
-        let target = self.target_deadlines.read(self.servers.target.reply()?, asked_at);
+        let ServerPair { source, target, .. } = self.servers;
+        let source = source.deadlines.read(source.connection.reply()?, asked_at);
+        let target = target.deadlines.read(target.connection.reply()?, asked_at);
         let is_equal = match (source?, target?) {
             (Some(source_ms), Some(target_ms)) => {
                 Duration::from_millis(source_ms.abs_diff(target_ms)) <= TTL_TOLERANCE_MAX

@@ -6,11 +6,12 @@ use tombolo_datatypes::redis::{HyperLogLog, Kind};
 use tombolo_resp::{Bytes, Reply, parse_double};
 
 use super::page::KeyDifference;
-use crate::commands::import::connection::strings;
-use crate::commands::import::key::{ImportedKey, KeyPieces};
+use crate::commands::import::connection::{RespConnection, strings};
+use crate::commands::import::key::{ImportedKey, MeasuredKey};
 use crate::commands::import::miss::Miss;
+use crate::commands::import::pieces::{Element, KeyPieces};
 use crate::commands::import::route::ServerPair;
-use crate::commands::import::stream_reads::{PendingEntries, StreamRows, digest_of_groups, field};
+use crate::commands::import::stream_reads::{PendingEntries, digest_of_groups, field};
 
 /// Compares the replies to [`ImportedKey::read`].
 pub(super) fn has_equal_content(kind: Kind, source: &[Bytes], target: &[Bytes]) -> bool {
@@ -46,82 +47,76 @@ fn is_same_score(source: &[u8], target: &[u8]) -> bool {
     source == target || score.is_some() && score == parse_double(target)
 }
 
-/// Compares a stream or a large collection, which must have the same length on both sides.
+/// Compares a stream or a large key, which must have the same length on both sides.
 pub(super) fn difference_in_pieces(
     servers: &mut ServerPair,
-    key: &ImportedKey,
+    in_source: &MeasuredKey,
+    in_target: &MeasuredKey,
 ) -> Result<Option<KeyDifference>, Miss> {
-    if key.kind == Kind::Stream {
-        return difference_of_streams(servers, &key.name);
-    }
-    let mut in_source = KeyPieces::new(key);
-    let mut in_target = KeyPieces::new(key);
-    while let Some(piece) = in_source.next_piece(&mut servers.source)? {
-        let is_equal = if key.kind == Kind::List {
-            in_target.next_piece(&mut servers.target)? == Some(piece)
+    let key = &in_source.key;
+    let mut source_pieces = KeyPieces::new(&mut servers.source, in_source)?;
+    let mut target_pieces = KeyPieces::new(&mut servers.target, in_target)?;
+    let per_read = source_pieces.count().min(target_pieces.count());
+    let source = &mut servers.source.connection;
+    let target = &mut servers.target.connection;
+    loop {
+        let piece = source_pieces.next_piece(source)?;
+        let is_equal = if matches!(key.kind, Kind::String | Kind::List | Kind::Stream) {
+            piece == target_pieces.next_piece(target)?
         } else {
-            target_holds(servers, key, &piece)?
+            target_holds(target, key, &piece, per_read)?
         };
         if !is_equal {
             return Ok(Some(KeyDifference::Value));
         }
-    }
-    Ok(None)
-}
-
-/// Looks up the elements of a piece, because two servers scan in different orders.
-fn target_holds(
-    servers: &mut ServerPair,
-    key: &ImportedKey,
-    piece: &[Bytes],
-) -> Result<bool, Miss> {
-    let (command, per_element) = match key.kind {
-        Kind::Hash => ("HGET", 2),
-        Kind::SortedSet => ("ZSCORE", 2),
-        _ => ("SISMEMBER", 1),
-    };
-    for element in piece.chunks(per_element) {
-        servers.target.queue(&[command.as_bytes(), &key.name, &element[0]]);
-    }
-    let mut outcome = Ok(true);
-    for element in piece.chunks(per_element) {
-        let is_held = match (servers.target.reply()?, element) {
-            (Reply::Integer(count), _) => Ok(count == 1),
-            (Reply::Bulk(score), [_, expected]) if key.kind == Kind::SortedSet => {
-                Ok(is_same_score(expected, &score))
-            }
-            (reply, _) => strings(reply).map(|value| value[..] == element[1..]),
-        };
-        // The loop reads all replies, so that the next key gets its own.
-        if outcome == Ok(true) {
-            outcome = is_held;
+        if piece.is_empty() {
+            break;
         }
     }
-    Ok(outcome?)
-}
-
-fn difference_of_streams(
-    servers: &mut ServerPair,
-    name: &[u8],
-) -> Result<Option<KeyDifference>, Miss> {
-    let ServerPair { source, target, .. } = servers;
-    let info: [&[u8]; 3] = [b"XINFO", b"STREAM", name];
+    if key.kind != Kind::Stream {
+        return Ok(None);
+    }
+    let info: [&[u8]; 3] = [b"XINFO", b"STREAM", &key.name];
     let last_id = field(&source.call(&info)?, "last-generated-id")?;
     if last_id != field(&target.call(&info)?, "last-generated-id")? {
         return Ok(Some(KeyDifference::Value));
     }
-    let mut in_source = StreamRows::entries(name);
-    let mut in_target = StreamRows::entries(name);
-    loop {
-        let entries = in_source.next_page(source)?;
-        if entries != in_target.next_page(target)? {
-            return Ok(Some(KeyDifference::Value));
+    let held = PendingEntries::Held { per_read };
+    let groups = digest_of_groups(source, &key.name, held)?;
+    let is_equal = groups == digest_of_groups(target, &key.name, held)?;
+    Ok((!is_equal).then_some(KeyDifference::Groups))
+}
+
+/// Looks up the elements of a piece, because two servers scan in different orders.
+fn target_holds(
+    target: &mut RespConnection,
+    key: &ImportedKey,
+    piece: &[Element],
+    per_read: usize,
+) -> Result<bool, Miss> {
+    let command = match key.kind {
+        Kind::Hash => "HGET",
+        Kind::SortedSet => "ZSCORE",
+        _ => "SISMEMBER",
+    };
+    for asked in piece.chunks(per_read) {
+        for element in asked {
+            target.queue(&[command.as_bytes(), &key.name, &element[0]]);
         }
-        if entries.is_empty() {
-            break;
+        // All replies are read first, so that the next key gets its own.
+        let replies = asked.iter().map(|_| target.reply()).collect::<Result<Vec<_>, _>>()?;
+        for (reply, element) in replies.into_iter().zip(asked) {
+            let is_held = match (reply, &element[..]) {
+                (Reply::Integer(count), _) => count == 1,
+                (Reply::Bulk(score), [_, expected]) if key.kind == Kind::SortedSet => {
+                    is_same_score(expected, &score)
+                }
+                (reply, _) => strings(reply)?[..] == element[1..],
+            };
+            if !is_held {
+                return Ok(false);
+            }
         }
     }
-    let groups = digest_of_groups(source, name, PendingEntries::Held)?;
-    let is_equal = groups == digest_of_groups(target, name, PendingEntries::Held)?;
-    Ok((!is_equal).then_some(KeyDifference::Groups))
+    Ok(true)
 }

@@ -1,17 +1,18 @@
-//! A large collection grows piece by piece under a temporary name, and is renamed when it is complete.
+//! A large key grows piece by piece under a temporary name, and is renamed when it is complete.
 //!
-//! The temporary key expires, so even a killed import leaves nothing for long. A collection that is too large to
-//! rename in one write grows in place, with its own deadline, after a warning.
+//! The temporary key expires, so even a killed import leaves nothing for long. A key that is too large to rename
+//! in one write then grows in place, after a warning. Its old value goes only once the target has held the new one.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use tombolo_datatypes::redis::Kind;
-use tombolo_resp::{Bytes, Parser, Reply};
+use tombolo_resp::Reply;
 
 use super::Copier;
 use crate::commands::import::connection::reason;
-use crate::commands::import::key::{BATCH_BYTES, EncodedTransaction, ImportedKey, KeyPieces};
+use crate::commands::import::key::{EncodedTransaction, ImportedKey, MeasuredKey};
 use crate::commands::import::miss::{Miss, about_key};
+use crate::commands::import::pieces::KeyPieces;
 use crate::failure::CliError;
 use crate::output::print_note;
 
@@ -29,17 +30,24 @@ pub(in crate::commands::import) fn is_temporary(name: &[u8]) -> bool {
 }
 
 impl Copier<'_> {
-    pub(super) fn copy_large(&mut self, key: &ImportedKey) -> Result<(), CliError> {
+    pub(super) fn copy_large(&mut self, measured: &MeasuredKey) -> Result<(), CliError> {
+        let key = &measured.key;
         let now_ns = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
         let prefix = key.name.get(..PREFIX_BYTES).unwrap_or(&key.name);
         let name = [prefix, format!("{TEMPORARY_MARK}{now_ns}").as_bytes()].concat().into();
         let temporary = ImportedKey { name, kind: key.kind };
-        let outcome = self.copy_through(key, &temporary);
+        let outcome = self.copy_through(measured, &temporary);
         self.record(&key.name, outcome)
     }
 
-    fn copy_through(&mut self, key: &ImportedKey, temporary: &ImportedKey) -> Result<(), Miss> {
-        let deadline = self.build(key, temporary, &[b"EXPIRE", &temporary.name, TEMPORARY_S])?;
+    fn copy_through(
+        &mut self,
+        measured: &MeasuredKey,
+        temporary: &ImportedKey,
+    ) -> Result<(), Miss> {
+        let key = &measured.key;
+        let deadline =
+            self.build(measured, temporary, &[b"EXPIRE", &temporary.name, TEMPORARY_S])?;
         let expire = key.expire(deadline.as_deref());
         match self.write_step(&EncodedTransaction::new(&[
             &[b"RENAME", &temporary.name, &key.name],
@@ -49,19 +57,22 @@ impl Copier<'_> {
             outcome => return outcome,
         }
         let warning = "copying it in place; an interruption would leave it incomplete";
-        self.bar.suspend(|| print_note(&about_key(self.source.database, &key.name, warning)));
+        self.bar.suspend(|| {
+            print_note(&about_key(self.source.connection.database, &key.name, warning));
+        });
         self.delete(key)?;
-        self.build(key, key, &expire).map(drop)
+        self.build(measured, key, &expire).map(drop)
     }
 
     /// Copies all elements, or deletes the copy. `expire` goes with each piece. Returns the source's deadline.
     fn build(
         &mut self,
-        key: &ImportedKey,
+        measured: &MeasuredKey,
         copy: &ImportedKey,
         expire: &[&[u8]],
     ) -> Result<Option<String>, Miss> {
-        let outcome = self.fill(key, copy, expire).and_then(|()| self.compare(key, copy));
+        let outcome =
+            self.fill(measured, copy, expire).and_then(|()| self.compare(&measured.key, copy));
         if matches!(outcome, Err(Miss::Gone | Miss::Unreadable(_) | Miss::Refused(_))) {
             self.delete(copy)?;
         }
@@ -80,44 +91,33 @@ impl Copier<'_> {
 
     fn fill(
         &mut self,
-        key: &ImportedKey,
+        measured: &MeasuredKey,
         copy: &ImportedKey,
         expire: &[&[u8]],
     ) -> Result<(), Miss> {
-        if key.kind == Kind::Stream {
-            return self.fill_stream(key, copy, expire);
+        match copy.kind {
+            Kind::Stream => return self.fill_stream(measured, copy, expire),
+            Kind::String if self.target.is_region() => {
+                return self.fill_bitmap(measured, copy, expire);
+            }
+            _ => {}
         }
-        let mut pieces = KeyPieces::new(key);
-        while let Some(piece) = pieces.next_piece(self.source)? {
-            self.append(copy, expire, &piece)?;
+        let mut pieces = KeyPieces::new(self.source, measured)?;
+        loop {
+            let piece = pieces.next_piece(&mut self.source.connection)?.concat();
+            if piece.is_empty() {
+                return Ok(());
+            }
+            self.write_step(&EncodedTransaction::new(&[&copy.append(&piece), expire]))?;
         }
-        Ok(())
-    }
-
-    /// Halves `strings` until they fit a command. It keeps pairs together.
-    fn append(
-        &mut self,
-        copy: &ImportedKey,
-        expire: &[&[u8]],
-        strings: &[Bytes],
-    ) -> Result<(), Miss> {
-        if strings.is_empty() {
-            return Ok(());
-        }
-        if strings.len() > 2 && Parser::bytes_of(strings) > BATCH_BYTES {
-            let (first, second) = strings.split_at((strings.len() / 2).next_multiple_of(2));
-            return self
-                .append(copy, expire, first)
-                .and_then(|()| self.append(copy, expire, second));
-        }
-        self.write_step(&EncodedTransaction::new(&[&copy.write(strings), expire]))
     }
 
     fn compare(&mut self, key: &ImportedKey, copy: &ImportedKey) -> Result<Option<String>, Miss> {
-        let length = self.source.call(&key.length())?;
-        let copied = self.target.call(&copy.length())?;
-        self.deadlines.ask(self.source, &key.name);
-        let deadline = self.deadlines.read(self.source.reply()?, SystemTime::now())?;
+        let length = self.source.connection.call(&key.length())?;
+        let copied = self.target.connection.call(&copy.length())?;
+        self.source.ask_deadline(&key.name);
+        let deadline =
+            self.source.deadlines.read(self.source.connection.reply()?, SystemTime::now())?;
         if let (error @ Reply::Error(_), _) | (_, error @ Reply::Error(_)) = (&length, &copied) {
             return Err(reason(error).into());
         }
@@ -134,7 +134,7 @@ impl Copier<'_> {
     /// True if a followed key has changed again. A key that never rests would otherwise never arrive.
     fn will_copy_again(&mut self, key: &ImportedKey) -> Result<bool, CliError> {
         self.confirm_source()?;
-        let key = (self.source.database, key.name.clone());
+        let key = (self.source.connection.database, key.name.clone());
         Ok(self.watcher.as_ref().is_some_and(|watcher| watcher.will_copy_again(&key)))
     }
 }

@@ -6,7 +6,6 @@ use tombolo_resp::{Bytes, Reply};
 
 use super::status::SharedStatus;
 use crate::commands::import::DATABASES;
-use crate::commands::import::connection::RespConnection;
 use crate::commands::import::copier::is_temporary;
 use crate::commands::import::route::{DatabasePair, Route, ServerPair, usage};
 use crate::commands::import::scan::{KeyScan, missing_from};
@@ -25,26 +24,27 @@ pub(in crate::commands::import) enum ExtraKeys {
 }
 
 pub(super) fn source_identity(servers: &ServerPair) -> Result<String, CliError> {
-    servers.source_info.identity().ok_or_else(|| {
+    servers.source.info.identity().ok_or_else(|| {
         refusal("--follow needs the run_id in the source's INFO, to notice a restart; allow its user +info")
     })
 }
 
 /// Refuses the routes on which the follower's writes would come back to its source.
 pub(super) fn check_servers(route: &Route, servers: &mut ServerPair) -> Result<(), CliError> {
-    servers.refuse_redis_cluster("--follow")?;
     if route.keeps_numbers() && is_peer_region(servers)? {
         return Err(usage("the source and --to are regions of the same cluster"));
     }
     // The name comes first, so that two followers that start together cannot both miss the other.
     let database = route.to.database.or(route.from.database);
     let database = database.map_or("all".to_owned(), |it| it.to_string());
-    let source_run = servers.source_info.field("run_id").unwrap_or_default();
+    let source_run = servers.source.info.field("run_id").unwrap_or_default();
     let name = format!("{CLIENT_NAME}/{source_run}/{database}");
     // Hosted services may refuse `CLIENT`. The manual says that this check then finds nothing.
-    servers.target.call(&[b"CLIENT", b"SETNAME", name.as_bytes()])?;
-    let Reply::Bulk(clients) = servers.source.call(&[b"CLIENT", b"LIST"])? else { return Ok(()) };
-    let target_run = servers.target_info.field("run_id").unwrap_or_default();
+    servers.target.connection.call(&[b"CLIENT", b"SETNAME", name.as_bytes()])?;
+    let Reply::Bulk(clients) = servers.source.connection.call(&[b"CLIENT", b"LIST"])? else {
+        return Ok(());
+    };
+    let target_run = servers.target.info.field("run_id").unwrap_or_default();
     let opposite = format!("name={CLIENT_NAME}/{target_run}/");
     let is_followed = |written: &str| {
         written == "all" || route.from.database.is_none_or(|it| it.to_string() == written)
@@ -61,11 +61,11 @@ pub(super) fn check_servers(route: &Route, servers: &mut ServerPair) -> Result<(
 
 /// True if the source is a region that lists the target's address among the other regions.
 fn is_peer_region(servers: &mut ServerPair) -> Result<bool, CliError> {
-    if servers.source_info.field("tombolo_region").is_none() {
+    if !servers.source.is_region() {
         return Ok(false);
     }
-    let regions = array(servers.source.call(&[b"SENTINEL", b"SENTINELS", b"any"])?);
-    let address = servers.target.peer;
+    let regions = array(servers.source.connection.call(&[b"SENTINEL", b"SENTINELS", b"any"])?);
+    let address = servers.target.connection.peer;
     let has = |region, name, value: String| field(region, name) == Ok(value.as_bytes().into());
     Ok(regions.iter().flatten().any(|region| {
         has(region, "ip", address.ip().to_string())
@@ -83,12 +83,12 @@ pub(super) fn refuse_extra_keys(
     for pair in pairs.iter().filter(|pair| pair.to < DATABASES) {
         let mut scan = KeyScan::new(pair.to);
         while !status.get().must_stop()
-            && let Some(names) = scan.next_page(&mut servers.target)?
+            && let Some(names) = scan.next_page(&mut servers.target.connection)?
         {
-            let missing = missing_from(&mut servers.source, pair.from, names)?;
-            watcher.confirm(&mut servers.source)?;
+            let missing = missing_from(&mut servers.source.connection, pair.from, names)?;
+            watcher.confirm(&mut servers.source.connection)?;
             // A key may have expired on both sides since the scan.
-            let expired = missing_from(&mut servers.target, pair.to, missing.clone())?;
+            let expired = missing_from(&mut servers.target.connection, pair.to, missing.clone())?;
             for name in missing.into_iter().filter(|name| !expired.contains(name)) {
                 let key = (pair.from, name);
                 // The source had a dirty key a moment ago. A temporary key is that of an interrupted import.
@@ -108,37 +108,6 @@ fn extra_key(database: u32, name: &Bytes) -> CliError {
          delete them; list them with --compare, and pass --delete-extra if they may go",
         name.escape_ascii()
     ))
-}
-
-/// Fails if only the target has keys. A supervisor would otherwise start the follower again on an emptied source.
-pub(super) fn refuse_empty_source(
-    servers: &mut ServerPair,
-    pairs: &[DatabasePair],
-) -> Result<(), CliError> {
-    let mut would_delete = false;
-    for pair in pairs {
-        if has_keys(&mut servers.source, pair.from)? {
-            return Ok(());
-        }
-        would_delete |= pair.to < DATABASES && has_keys(&mut servers.target, pair.to)?;
-    }
-    if would_delete {
-        return Err(refusal(
-            "the source is empty, so following would delete all keys of the target; if you want that, run \
-             FLUSHDB there first",
-        ));
-    }
-    Ok(())
-}
-
-fn has_keys(server: &mut RespConnection, database: u32) -> Result<bool, CliError> {
-    let mut scan = KeyScan::new(database);
-    while let Some(names) = scan.next_page(server)? {
-        if !names.is_empty() {
-            return Ok(true);
-        }
-    }
-    Ok(false)
 }
 
 fn refusal(detail: &str) -> CliError {

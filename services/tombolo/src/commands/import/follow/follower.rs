@@ -6,6 +6,8 @@ use std::thread;
 use std::time::Duration;
 
 use super::admission::{self, ExtraKeys};
+use super::databases::{FollowedDatabases, refuse_empty_source};
+use super::lag::LagMeter;
 use super::pass::KeyPass;
 use super::refusals::RefusedKeys;
 use super::session::FollowSession;
@@ -25,6 +27,7 @@ struct Follower<'a> {
     source_identity: Option<String>,
     /// The `run_id` of the target that has passed its checks.
     target_run: Option<String>,
+    databases: FollowedDatabases,
     refused: RefusedKeys,
 }
 
@@ -34,9 +37,15 @@ pub(super) fn follow(
     extra: ExtraKeys,
     status: &SharedStatus,
 ) -> Result<(), CliError> {
-    let refused = RefusedKeys::default();
-    let mut follower =
-        Follower { route, extra, status, source_identity: None, target_run: None, refused };
+    let mut follower = Follower {
+        route,
+        extra,
+        status,
+        source_identity: None,
+        target_run: None,
+        databases: FollowedDatabases::default(),
+        refused: RefusedKeys::default(),
+    };
     let mut noted = String::new();
     while !status.get().must_stop() {
         let failure = match follower.run_session() {
@@ -64,30 +73,46 @@ impl Follower<'_> {
             None => admission::source_identity(&servers)?,
         };
         let is_first = self.source_identity.replace(identity.clone()).is_none();
-        let mut watcher = SourceWatcher::subscribe(&route.from, &mut servers.source, &identity)?;
+        let mut watcher =
+            SourceWatcher::subscribe(&route.from, &mut servers.source.connection, &identity)?;
         admission::check_servers(route, &mut servers)?;
-        if is_first && !watcher.shows_setting {
-            note_unverified_setting();
+        if is_first {
+            servers.print_warnings();
+            if !watcher.shows_setting {
+                note_unverified_setting();
+            }
         }
         let pairs = route.used_pairs(&mut servers)?;
-        let target_run = servers.target_info.field("run_id").unwrap_or_default().to_owned();
+        let target_run = servers.target.info.field("run_id").unwrap_or_default().to_owned();
         // A target that tells no `run_id` may be another server each time.
         let is_known = !target_run.is_empty() && self.target_run.as_ref() == Some(&target_run);
-        let pass = if is_known {
-            KeyPass::repairing(&pairs, Repair::DeleteAndCopy)
-        } else if self.extra == ExtraKeys::Delete {
-            admission::refuse_empty_source(&mut servers, &pairs)?;
-            KeyPass::repairing(&pairs, Repair::DeleteAndCopy)
-        } else {
-            admission::refuse_extra_keys(&mut servers, &pairs, &mut watcher, self.status)?;
-            KeyPass::copying(&pairs)
-        };
+        match self.extra {
+            _ if is_known => {}
+            ExtraKeys::Delete => refuse_empty_source(&mut servers, &pairs)?,
+            ExtraKeys::Refuse => {
+                admission::refuse_extra_keys(&mut servers, &pairs, &mut watcher, self.status)?;
+            }
+        }
         if self.status.get().must_stop() {
             return Ok(());
         }
+        let pairs = self.databases.select(&mut servers, pairs)?;
+        let pass = if is_known || self.extra == ExtraKeys::Delete {
+            KeyPass::repairing(&pairs, Repair::DeleteAndCopy)
+        } else {
+            KeyPass::copying(&pairs)
+        };
         self.target_run = Some(target_run);
-        let refused = &mut self.refused;
-        FollowSession { route, servers, watcher, refused, status: self.status }.run(pass)
+        let session = FollowSession {
+            route,
+            servers,
+            watcher,
+            lag: LagMeter::default(),
+            databases: &mut self.databases,
+            refused: &mut self.refused,
+            status: self.status,
+        };
+        session.run(pass)
     }
 }
 

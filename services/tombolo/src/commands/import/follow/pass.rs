@@ -47,9 +47,9 @@ impl KeyPass {
     ) -> Result<Option<(DatabasePair, Vec<Bytes>)>, CliError> {
         while let Some((pair, side, scan)) = self.scans.front_mut() {
             let page = match side {
-                ScannedSide::Source => scan.next_page(&mut servers.source)?,
-                ScannedSide::Target => (scan.next_page(&mut servers.target)?)
-                    .map(|names| missing_from(&mut servers.source, pair.from, names))
+                ScannedSide::Source => scan.next_page(&mut servers.source.connection)?,
+                ScannedSide::Target => (scan.next_page(&mut servers.target.connection)?)
+                    .map(|names| missing_from(&mut servers.source.connection, pair.from, names))
                     .transpose()?,
             };
             if let Some(names) = page {

@@ -1,7 +1,7 @@
 //! A session follows the source in rounds, for as long as its connections last.
 //!
 //! A round learns of all changes before its start, and copies their keys. So at its end the target is current as of
-//! that start, unless a pass is under way. The lag is the age of the latest such start.
+//! that start, unless a pass is under way. `lag.rs` adds what replication on either side has yet to bring.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -9,6 +9,8 @@ use std::time::{Duration, Instant};
 use indicatif::ProgressBar;
 use tombolo_resp::{Bytes, Reply};
 
+use super::databases::FollowedDatabases;
+use super::lag::{LagMeter, LagReading};
 use super::pass::KeyPass;
 use super::refusals::RefusedKeys;
 use super::status::{FollowPhase, SharedStatus};
@@ -16,6 +18,7 @@ use crate::commands::import::DATABASES;
 use crate::commands::import::connection::{TOO_LARGE, error_kind};
 use crate::commands::import::copier::Copier;
 use crate::commands::import::miss::{Miss, about_key};
+use crate::commands::import::replication::ReplicationState;
 use crate::commands::import::route::{DatabasePair, Route, ServerPair};
 use crate::commands::import::scan::PAGE_KEYS;
 use crate::commands::import::watcher::{SourceKey, SourceWatcher};
@@ -33,6 +36,8 @@ pub(super) struct FollowSession<'a> {
     pub(super) route: &'a Route,
     pub(super) servers: ServerPair,
     pub(super) watcher: SourceWatcher,
+    pub(super) lag: LagMeter,
+    pub(super) databases: &'a mut FollowedDatabases,
     pub(super) refused: &'a mut RefusedKeys,
     pub(super) status: &'a SharedStatus,
 }
@@ -42,13 +47,14 @@ impl FollowSession<'_> {
         let mut pass = Some(self.begin(first));
         loop {
             let began = Instant::now();
-            self.watcher.poll(&mut self.servers.source)?;
+            self.watcher.poll(&mut self.servers.source.connection)?;
             self.note_expiring_fields();
             // A pass that began anew at each flush might never end. So a repair waits for its end.
             if pass.is_none()
                 && let Some(repair) = self.watcher.take_repair()
             {
                 let pairs = self.route.used_pairs(&mut self.servers)?;
+                let pairs = self.databases.select(&mut self.servers, pairs)?;
                 pass = Some(self.begin(KeyPass::repairing(&pairs, repair)));
             }
             self.copy_dirty_keys()?;
@@ -56,10 +62,7 @@ impl FollowSession<'_> {
                 pass = self.advance(running, ROUND.max(began.elapsed() / PASS_TIME_DIVISOR))?;
                 Duration::ZERO
             } else {
-                self.status.update(|it| {
-                    it.phase = FollowPhase::Following;
-                    it.current_at = Some(began);
-                });
+                self.measure_lag(began)?;
                 ROUND.saturating_sub(began.elapsed())
             };
             if self.status.get().must_stop() {
@@ -68,6 +71,22 @@ impl FollowSession<'_> {
             // Nothing unparks this thread, and an early round would do no harm.
             thread::park_timeout(rest);
         }
+    }
+
+    /// Ends a round that has copied all changes from before `began`.
+    fn measure_lag(&mut self, began: Instant) -> Result<(), CliError> {
+        let source = ReplicationState::of(self.servers.source.name, self.watcher.sample(), began);
+        let target = ReplicationState::read_backlog(&mut self.servers.target)?;
+        let LagReading { current_at, new_causes } =
+            self.lag.end_round(source, target, Instant::now());
+        for cause in new_causes {
+            print_note(&format!("{cause}; the lag grows meanwhile"));
+        }
+        self.status.update(|it| {
+            it.phase = FollowPhase::Following;
+            it.current_at = current_at.or(it.current_at);
+        });
+        Ok(())
     }
 
     fn begin(&mut self, pass: KeyPass) -> KeyPass {
@@ -104,7 +123,7 @@ impl FollowSession<'_> {
         Ok(())
     }
 
-    /// Copies the keys. It deletes those that are gone or refused, because their old values would look current.
+    /// Copies the keys. It deletes only those that the source lacks.
     fn update(
         &mut self,
         pair: DatabasePair,
@@ -115,39 +134,32 @@ impl FollowSession<'_> {
         let mut copier = Copier::new(&mut self.servers, Some(&mut self.watcher), pacer, &bar);
         copier.copy(pair, names)?;
         let mut written = 0;
-        let mut outdated = Vec::new();
+        let mut gone = Vec::new();
         for (name, outcome) in copier.outcomes {
             let key = (pair.from, name);
-            let error = match outcome {
+            match outcome {
                 Ok(()) => {
                     written += 1;
                     self.refused.remove(&key);
-                    continue;
+                    self.databases.insert(pair.from);
                 }
                 Err(Miss::Gone) => {
                     self.refused.remove(&key);
-                    outdated.push(key.1);
-                    continue;
+                    gone.push(key.1);
                 }
                 Err(Miss::Unreadable(error)) if has_changed_meanwhile(&error) => {
                     self.watcher.mark(key);
-                    continue;
                 }
-                // An error of the source says nothing about the key's value, so it causes no deletion.
-                Err(Miss::Unreadable(error)) if error_kind(&error) == "ERR" => {
-                    self.refuse(&key, &format!("{error}; any old value stays in the target"));
-                    continue;
+                Err(Miss::Unreadable(error))
+                    if error_kind(&error) != "ERR" && error != TOO_LARGE =>
+                {
+                    return Err(self.servers.source.connection.refused("a read", &error));
                 }
-                Err(Miss::Unreadable(error)) if error != TOO_LARGE => {
-                    return Err(self.servers.source.refused("a read", &error));
-                }
-                Err(Miss::Unreadable(error) | Miss::Refused(error)) => error,
+                Err(Miss::Unreadable(error) | Miss::Refused(error)) => self.refuse(&key, &error),
                 Err(Miss::Stopped(failure)) => return Err(failure),
-            };
-            self.refuse(&key, &format!("{error}; it is left out"));
-            outdated.push(key.1);
+            }
         }
-        let deleted = if pair.to < DATABASES { self.delete(pair, &outdated)? } else { 0 };
+        let deleted = if pair.to < DATABASES { self.delete(pair, &gone)? } else { 0 };
         self.status.update(|it| {
             it.written += written;
             it.deleted += deleted;
@@ -158,13 +170,14 @@ impl FollowSession<'_> {
 
     fn refuse(&mut self, key: &SourceKey, cause: &str) {
         if self.refused.insert(key.clone()) {
-            print_note(&about_key(key.0, &key.1, cause));
+            let text = format!("{cause}; it is left out, and any old value stays in the target");
+            print_note(&about_key(key.0, &key.1, &text));
         }
     }
 
     /// Returns the number of keys that the target had. It fails if the target keeps one.
     fn delete(&mut self, pair: DatabasePair, names: &[Bytes]) -> Result<u64, CliError> {
-        let target = &mut self.servers.target;
+        let target = &mut self.servers.target.connection;
         for name in names {
             target.queue(&[b"EXISTS", name]);
         }
@@ -184,7 +197,7 @@ impl FollowSession<'_> {
             if let Err(Miss::Refused(error)) = outcome {
                 let name = name.escape_ascii();
                 let what = format!("to delete the outdated key \"{name}\" of database {}", pair.to);
-                return Err(self.servers.target.refused(&what, &error));
+                return Err(self.servers.target.connection.refused(&what, &error));
             }
         }
         Ok(present.len() as u64)

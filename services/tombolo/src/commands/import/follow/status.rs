@@ -22,7 +22,7 @@ pub(super) enum FollowPhase {
 #[derive(Clone, Copy, Default)]
 pub(super) struct FollowStatus {
     pub(super) phase: FollowPhase,
-    /// The target has every change that the source announced before this time.
+    /// Every region of the target has every change from before this time.
     pub(super) current_at: Option<Instant>,
     pub(super) signalled_at: Option<Instant>,
     pub(super) written: u64,

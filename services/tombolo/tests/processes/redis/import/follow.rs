@@ -91,7 +91,7 @@ fn a_follower_reconnects_to_either_side_and_finds_what_it_has_missed() {
     await_equal(&route);
     cluster.at_mut("a").kill();
     source.set_up("DEL c; SET d 2");
-    eventually("the follower notices", || follower.process.log().contains("cannot connect"));
+    follower.await_note("cannot connect");
     cluster.at_mut("a").start();
     await_equal(&route);
     follower.process.stop();
@@ -122,20 +122,23 @@ fn too_many_dirty_keys_are_replaced_by_a_pass() {
 }
 
 #[test]
-fn a_refused_key_is_named_once_and_its_old_value_is_deleted() {
+fn a_refused_key_is_named_once_and_keeps_its_old_value() {
     let cluster = start_alone(&|_| ());
     let mut source = RealRedis::start(&EVENTS);
     let route = source.to(cluster.at("a").redis());
     let mut target = RespClient::to(cluster.at("a"));
-    source.set_up("MSET grows small shrinks small");
+    source.set_up("MSET grows small shrinks small goes small");
     let mut follower = RunningFollower::start(&route);
-    source.set_up("SETRANGE grows 9000000 x; SETRANGE shrinks 9000000 x");
-    await_reply(&mut target, "EXISTS grows shrinks", "0");
-    source.set_up(&format!("APPEND grows x; SET {} 1; SET shrinks again", "k".repeat(3_000)));
-    await_reply(&mut target, "GET shrinks", "again");
+    source.set_up(&format!("SET grows {}", "x".repeat(9_000_000)));
+    source.set_up("COPY grows shrinks REPLACE; COPY grows goes REPLACE");
+    follower.await_status(|status| status["not_written"] == 3);
+    assert_eq!(target.ask("MGET grows shrinks goes"), "[small small small]");
+    source.set_up(&format!("APPEND grows x; SET {} 1", "k".repeat(3_000)));
+    source.set_up("SET shrinks again; DEL goes");
+    await_reply(&mut target, "MGET grows shrinks goes", "[small again nil]");
     follower.await_status(|status| status["not_written"] == 2);
     assert_eq!(follower.process.log().matches("key \"grows\": ").count(), 1);
-    assert!(compare(&route).expect(4).out.contains("key \"grows\": missing"));
+    assert!(compare(&route).expect(4).out.contains("key \"grows\": the value differs"));
     follower.process.signal(Signal::TERM);
     follower.expect_refusal("left out");
 }
@@ -161,7 +164,8 @@ fn a_large_key_that_never_rests_arrives_and_is_never_seen_in_part() {
         target.ask("LLEN list").parse::<u32>().unwrap() > 2_504
     });
     follower.process.stop();
-    assert_eq!(follower.process.log().lines().count(), 1, "{}", follower.process.log());
+    assert!(!follower.process.log().contains("\"list\""), "{}", follower.process.log());
+    assert!(!follower.process.log().contains("reconnecting"), "{}", follower.process.log());
 }
 
 #[test]

@@ -6,7 +6,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::import;
-use crate::redis::start_redis;
+use crate::redis::start_redis_program;
 use crate::support::{CliRun, Process, RespClient, WAIT_TIMEOUT, tombolo, until};
 
 /// The options with which Redis sends all events.
@@ -21,8 +21,12 @@ pub(super) struct RealRedis {
 
 impl RealRedis {
     pub(super) fn start(options: &[&str]) -> Self {
+        Self::start_program("redis-server", options)
+    }
+
+    pub(super) fn start_program(program: &str, options: &[&str]) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let (process, address, client) = start_redis(folder.path(), options);
+        let (process, address, client) = start_redis_program(program, folder.path(), options);
         Self { process, address, client, _folder: folder }
     }
 
@@ -34,6 +38,13 @@ impl RealRedis {
     #[track_caller]
     pub(super) fn set_up(&mut self, commands: &str) {
         self.client.set_up(commands);
+    }
+
+    /// Returns a number of `INFO`.
+    pub(super) fn info(&mut self, field: &str) -> usize {
+        let info = self.ask("INFO");
+        let value = info.lines().find_map(|line| line.strip_prefix(field)?.strip_prefix(':'));
+        value.unwrap().parse().unwrap()
     }
 
     /// Returns the arguments of an import from this server.
@@ -78,6 +89,14 @@ impl RunningFollower {
     #[track_caller]
     pub(super) fn await_state(&mut self, state: &str) {
         self.await_status(|status| status["state"] == state);
+    }
+
+    #[track_caller]
+    pub(super) fn await_note(&self, note: &str) {
+        until(WAIT_TIMEOUT, note, || {
+            let log = self.process.log();
+            if log.contains(note) { Ok(()) } else { Err(log) }
+        });
     }
 
     /// Waits until the follower exits with 4, and has printed `error`.

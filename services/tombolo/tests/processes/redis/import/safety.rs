@@ -52,10 +52,12 @@ fn a_target_with_other_keys_is_refused_unless_they_may_be_deleted() {
     let route = source.to(target.address);
     let told = format!("{route} --delete-extra");
     target.set_up("SET a old; SELECT 7; SET precious 1");
-    RunningFollower::spawn(&told).expect_refusal("the source is empty");
+    RunningFollower::spawn(&told).expect_refusal("the source is empty in database 0");
     source.set_up("MSET a 1 b 1");
     RunningFollower::spawn(&route).expect_refusal("such as \"precious\" in database 7");
+    RunningFollower::spawn(&told).expect_refusal("the source is empty in database 7");
     assert_eq!(target.ask("GET precious; SELECT 0; MGET a b"), "1; OK; [old nil]");
+    source.set_up("SELECT 7; SET other 1; SELECT 0");
     RunningFollower::start(&told).process.stop();
     await_equal(&route);
 
@@ -68,6 +70,23 @@ fn a_target_with_other_keys_is_refused_unless_they_may_be_deleted() {
     RunningFollower::spawn(&route).expect_refusal("--delete-extra");
     import(&format!("{route} --delete-extra")).expect(2);
     import(&format!("{route} --follow --compare")).expect(2);
+}
+
+#[test]
+fn a_database_that_the_source_has_never_used_is_never_emptied() {
+    let mut source = RealRedis::start(&EVENTS);
+    let mut target = RealRedis::start(&[]);
+    source.set_up("MSET a 1 b 1");
+    let mut follower =
+        RunningFollower::start(&format!("{} --delete-extra", source.to(target.address)));
+    target.set_up("SELECT 1; SET precious 1; SELECT 0");
+    for repaired in ["FLUSHALL", "SET a 2; CLIENT KILL TYPE pubsub"] {
+        source.set_up(repaired);
+        await_equal(&format!("{}/0 --to {}", source.address, target.address));
+    }
+    follower.await_note("database 1: the source has had no keys in it");
+    follower.process.stop();
+    assert_eq!(target.ask("SELECT 1; GET precious"), "OK; 1");
 }
 
 #[test]
