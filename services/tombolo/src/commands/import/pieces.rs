@@ -21,7 +21,7 @@ use super::stream_reads::array;
 const READ_BYTES: usize = 256 << 10;
 /// With Redis's rounding, their reply takes less than four times the largest element.
 const RANGE_ELEMENTS_WITHOUT_ROOM: usize = 3;
-/// From this mean size on, a scan is too coarse: it returns whole buckets, whatever its `COUNT`.
+/// From this mean size on, a scan is too coarse: it returns whole buckets or listpacks, whatever its `COUNT`.
 const LARGE_ELEMENT_BYTES: usize = 32 << 10;
 /// The names of a hash are read at once if there are at most this many, and a sample is no longer than this.
 const LISTED_FIELDS_MAX: usize = 4_096;
@@ -50,30 +50,34 @@ pub(super) struct KeyPieces<'a> {
     count_max: usize,
     /// Ranges end after this many more elements. A busy writer could otherwise keep the reader going for ever.
     range_elements_left: usize,
+    /// The elements of the previous range that the next one repeats. Redis 6.2 leaves the last node of a range
+    /// uncompressed, until a later range passes its end.
+    overlap: usize,
     unused: VecDeque<Element>,
 }
 
 impl<'a> KeyPieces<'a> {
     pub(super) fn new(server: &mut Server, measured: &'a MeasuredKey) -> Result<Self, Miss> {
         let mean_bytes = measured.bytes.div_ceil(measured.length.max(1)).max(1);
-        let has_large_elements = mean_bytes >= LARGE_ELEMENT_BYTES;
         let position = match measured.key.kind {
             Kind::String => Position::Offset(0),
             Kind::List => Position::Index(0),
             Kind::Stream => Position::Id(StreamId::MIN),
-            Kind::SortedSet if has_large_elements => Position::Index(0),
-            Kind::Hash if has_large_elements && has_few_short_names(server, measured)? => {
+            Kind::SortedSet if mean_bytes >= LARGE_ELEMENT_BYTES => Position::Index(0),
+            Kind::Hash if has_few_short_names(server, measured)? => {
                 Position::Fields(strings(server.connection.call(&[b"HKEYS", &measured.key.name])?)?)
             }
             Kind::Hash | Kind::Set | Kind::SortedSet => Position::Cursor(Bytes::from(*b"0")),
         };
         let count = (READ_BYTES / mean_bytes).clamp(1, PIECE_ELEMENTS);
+        let is_compressed = measured.key.kind == Kind::List && server.compresses_lists;
+        let overlap = usize::from(is_compressed && !server.knows_redis_7());
         let count_max = if !matches!(position, Position::Index(_) | Position::Id(_)) {
             count
         } else if server.has_room_for(measured.bytes)? {
             PIECE_ELEMENTS
         } else {
-            RANGE_ELEMENTS_WITHOUT_ROOM
+            RANGE_ELEMENTS_WITHOUT_ROOM - overlap
         };
         Ok(Self {
             key: &measured.key,
@@ -81,6 +85,7 @@ impl<'a> KeyPieces<'a> {
             count: count.min(count_max),
             count_max,
             range_elements_left: measured.length.saturating_mul(2).saturating_add(PIECE_ELEMENTS),
+            overlap,
             unused: VecDeque::new(),
         })
     }
@@ -113,7 +118,7 @@ impl<'a> KeyPieces<'a> {
     /// Makes one read, and fits the count of the next to what it has found.
     fn read(&mut self, server: &mut RespConnection) -> Result<(), Miss> {
         let (elements, next) = match self.read_at_position(server) {
-            // A region refuses a reply that is too long for its memory.
+            // A region answers `ERR` if the reply is too long. Any other `ERR` returns with the next read.
             Err(Miss::Unreadable(error))
                 if self.count > 1 && (error == TOO_LARGE || error_kind(&error) == "ERR") =>
             {
@@ -177,9 +182,10 @@ impl<'a> KeyPieces<'a> {
         first: usize,
     ) -> Result<(Vec<Element>, Position), Miss> {
         let end = first + self.count;
-        let [first, last] = [first, end - 1].map(|index| index.to_string());
-        let range = self.key.range(first.as_bytes(), last.as_bytes());
-        let elements = self.elements_of(&strings(server.call(&range)?)?);
+        let repeated = self.overlap.min(first);
+        let [first, last] = [first - repeated, end - 1].map(|index| index.to_string());
+        let range = strings(server.call(&self.key.range(first.as_bytes(), last.as_bytes()))?)?;
+        let elements = self.elements_of(range.get(repeated..).unwrap_or_default());
         let next = if self.ends_ranges(&elements) { Position::End } else { Position::Index(end) };
         Ok((elements, next))
     }

@@ -117,6 +117,11 @@ impl ReplicationState {
         times.try_fold(self.asked_at, |earliest, time| Some(earliest.min(time?)))
     }
 
+    /// True if all regions have all writes of the end.
+    pub(super) fn is_replicated(&self) -> bool {
+        self.unreplicated(self).is_empty()
+    }
+
     /// Lists the regions that still lack writes which the end had at the time of `earlier`.
     pub(super) fn unreplicated(&self, earlier: &Self) -> Vec<Gap> {
         let is_old = |now: &&BacklogEntryBody| {
@@ -159,8 +164,12 @@ fn master(name: &str, info: &ServerInfo, asked_at: Instant) -> Option<Upstream> 
         (Some("up"), Some(silence_s)) => {
             // Redis counts whole seconds.
             let silence = Duration::from_secs(silence_s.saturating_add(1));
+            let is_connected = silence <= MASTER_SILENCE_MAX;
+            if info.number("slave_read_repl_offset") > info.number("slave_repl_offset") {
+                return upstream("is a replica that is behind its master", is_connected, None);
+            }
             let state = "is a replica that has not heard from its master lately";
-            upstream(state, silence <= MASTER_SILENCE_MAX, asked_at.checked_sub(silence))
+            upstream(state, is_connected, asked_at.checked_sub(silence))
         }
         (Some(_), _) => upstream("is a replica that has lost its master", false, None),
         // A region calls itself a replica while it is not ready.
@@ -225,6 +234,16 @@ mod tests {
         assert_eq!(causes(replica(20).unreceived(began)), [silent]);
         assert_eq!(replica(14).trusting_master().complete_at(), Some(now));
         assert_eq!(replica(19).trusting_master().complete_at(), Some(began));
+    }
+
+    #[test]
+    fn a_replica_is_behind_while_a_write_of_its_master_arrives() {
+        let now = Instant::now();
+        let link = "role:slave\nmaster_link_status:up\nmaster_last_io_seconds_ago:0";
+        let replica =
+            state(&format!("{link}\nslave_read_repl_offset:900\nslave_repl_offset:72"), now);
+        let gaps = replica.unreceived_for(Duration::from_secs(2));
+        assert_eq!(causes(gaps), ["it is a replica that is behind its master"]);
     }
 
     #[test]

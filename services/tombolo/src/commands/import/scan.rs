@@ -1,22 +1,27 @@
 //! A scan lists the keys of one database, a page at a time.
 
-use tombolo_resp::{Bytes, Reply};
+use tombolo_resp::{Bytes, Parser, Reply};
 
 use super::connection::{RespConnection, reason, strings};
+use super::key::BATCH_BYTES;
 use crate::failure::CliError;
 
 /// The number of keys in one pipeline.
 pub(super) const PAGE_KEYS: usize = 500;
+/// The first page is small, because names can be long.
+const FIRST_PAGE_KEYS: usize = 16;
 
 pub(super) struct KeyScan {
     database: u32,
     /// It is `None` after the last page.
     cursor: Option<Bytes>,
+    /// The number of keys that the next page asks for.
+    count: usize,
 }
 
 impl KeyScan {
     pub(super) fn new(database: u32) -> Self {
-        Self { database, cursor: Some(Bytes::from(*b"0")) }
+        Self { database, cursor: Some(Bytes::from(*b"0")), count: FIRST_PAGE_KEYS }
     }
 
     /// Selects the database and returns its next page, which may be empty.
@@ -26,13 +31,15 @@ impl KeyScan {
     ) -> Result<Option<Vec<Bytes>>, CliError> {
         let Some(cursor) = self.cursor.take() else { return Ok(None) };
         server.enter(self.database)?;
-        let count = PAGE_KEYS.to_string();
+        let count = self.count.to_string();
         let page = strings(server.call(&[b"SCAN", &cursor, b"COUNT", count.as_bytes()])?);
         let mut page = page.map_err(|error| server.refused("SCAN", &error))?;
         if page.is_empty() {
             return Err(server.refused("SCAN", "no cursor"));
         }
         self.cursor = Some(page.remove(0)).filter(|next| **next != *b"0");
+        let fitting = (BATCH_BYTES * page.len()).checked_div(Parser::bytes_of(&page));
+        self.count = fitting.unwrap_or(PAGE_KEYS).clamp(1, PAGE_KEYS);
         Ok(Some(page))
     }
 }

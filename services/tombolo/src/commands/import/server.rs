@@ -74,7 +74,7 @@ impl Server {
         !self.is_region() && self.info.number("maxmemory") > Some(0)
     }
 
-    /// True if a reply of `bytes` makes the server evict nothing and refuse nothing.
+    /// True if a reply or a key of `bytes` makes the server evict nothing and refuse nothing.
     pub(super) fn has_room_for(&mut self, bytes: usize) -> Result<bool, CliError> {
         if bytes <= BATCH_BYTES || self.is_region() {
             return Ok(true);

@@ -1,8 +1,9 @@
 //! A large key grows piece by piece under a temporary name, and is renamed when it is complete.
 //!
 //! The temporary key expires, so even a killed import leaves nothing for long. A key that is too large to rename
-//! in one write then grows in place, after a warning. Its old value goes only once the target has held the new one.
+//! in one write then grows in place, after a warning. Only then can a failure cost the target its old value.
 
+use std::slice;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use tombolo_datatypes::redis::Kind;
@@ -10,7 +11,7 @@ use tombolo_resp::Reply;
 
 use super::Copier;
 use crate::commands::import::connection::reason;
-use crate::commands::import::key::{EncodedTransaction, ImportedKey, MeasuredKey};
+use crate::commands::import::key::{EncodedTransaction, ImportedKey, MeasuredKey, measure};
 use crate::commands::import::miss::{Miss, about_key};
 use crate::commands::import::pieces::KeyPieces;
 use crate::failure::CliError;
@@ -46,8 +47,12 @@ impl Copier<'_> {
         temporary: &ImportedKey,
     ) -> Result<(), Miss> {
         let key = &measured.key;
-        let deadline =
-            self.build(measured, temporary, &[b"EXPIRE", &temporary.name, TEMPORARY_S])?;
+        self.check_room_for_two(measured)?;
+        let built = self.build(measured, temporary, &[b"EXPIRE", &temporary.name, TEMPORARY_S]);
+        if matches!(built, Err(Miss::Gone | Miss::Unreadable(_) | Miss::Refused(_))) {
+            self.delete(temporary)?;
+        }
+        let deadline = built?;
         let expire = key.expire(deadline.as_deref());
         match self.write_step(&EncodedTransaction::new(&[
             &[b"RENAME", &temporary.name, &key.name],
@@ -56,27 +61,47 @@ impl Copier<'_> {
             Err(Miss::Refused(_)) => self.delete(temporary)?,
             outcome => return outcome,
         }
-        let warning = "copying it in place; an interruption would leave it incomplete";
+        self.copy_in_place(measured, &expire)
+    }
+
+    /// Refuses a key if its old value beside the new one would make the target evict other keys.
+    fn check_room_for_two(&mut self, new: &MeasuredKey) -> Result<(), Miss> {
+        if !self.target.has_memory_limit() {
+            return Ok(());
+        }
+        let old = measure(self.target, slice::from_ref(&new.key.name))?.pop().and_then(Result::ok);
+        if self.target.has_room_for(old.map_or(0, |old| old.bytes.min(new.bytes)))? {
+            return Ok(());
+        }
+        let cause =
+            "the target has no room for the new value beside the old one; raise its maxmemory";
+        Err(Miss::Refused(cause.to_owned()))
+    }
+
+    /// After a failure, the target keeps what has arrived, unless the source has deleted the key.
+    fn copy_in_place(&mut self, measured: &MeasuredKey, expire: &[&[u8]]) -> Result<(), Miss> {
+        let key = &measured.key;
+        let warning = "copying it in place; a failure or an interruption would leave it incomplete";
         self.bar.suspend(|| {
             print_note(&about_key(self.source.connection.database, &key.name, warning));
         });
         self.delete(key)?;
-        self.build(measured, key, &expire).map(drop)
+        let built = self.build(measured, key, expire);
+        if matches!(built, Err(Miss::Gone)) {
+            self.delete(key)?;
+        }
+        built.map(drop)
     }
 
-    /// Copies all elements, or deletes the copy. `expire` goes with each piece. Returns the source's deadline.
+    /// Copies all elements. `expire` goes with each piece. Returns the source's deadline.
     fn build(
         &mut self,
         measured: &MeasuredKey,
         copy: &ImportedKey,
         expire: &[&[u8]],
     ) -> Result<Option<String>, Miss> {
-        let outcome =
-            self.fill(measured, copy, expire).and_then(|()| self.compare(&measured.key, copy));
-        if matches!(outcome, Err(Miss::Gone | Miss::Unreadable(_) | Miss::Refused(_))) {
-            self.delete(copy)?;
-        }
-        outcome
+        self.fill(measured, copy, expire)?;
+        self.compare(&measured.key, copy)
     }
 
     fn delete(&mut self, key: &ImportedKey) -> Result<(), Miss> {

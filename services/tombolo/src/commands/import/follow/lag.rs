@@ -55,7 +55,7 @@ impl LagMeter {
         let overdue = self.waiting.front().filter(|round| round.ended_at < overdue_at);
         let mut gaps = overdue.map(|round| target.unreplicated(&round.target)).unwrap_or_default();
         let source_complete_at = source.complete_at();
-        if target.unreplicated(&target).is_empty() {
+        if target.is_replicated() {
             current_at = source_complete_at.or(current_at);
         } else {
             self.waiting.truncate(WAITING_ROUNDS_MAX - 1);

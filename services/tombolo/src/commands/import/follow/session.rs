@@ -170,7 +170,7 @@ impl FollowSession<'_> {
 
     fn refuse(&mut self, key: &SourceKey, cause: &str) {
         if self.refused.insert(key.clone()) {
-            let text = format!("{cause}; it is left out, and any old value stays in the target");
+            let text = format!("{cause}; it is left out, and the target keeps what it has of it");
             print_note(&about_key(key.0, &key.1, &text));
         }
     }

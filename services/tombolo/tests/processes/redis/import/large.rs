@@ -1,6 +1,9 @@
 //! What a region can hold can be imported and compared. A key that it cannot hold keeps its old value.
 
+use std::sync::Mutex;
+
 use super::pair::{RealRedis, compare};
+use super::relay::relay;
 use super::{import, numbered};
 use crate::redis::{start_alone, start_redis};
 use crate::support::RespClient;
@@ -28,6 +31,13 @@ fn a_queue_of_large_jobs_makes_the_round_trip() {
     let mut back = assert_round_trip(&source);
     let probes = "LLEN jobs; LINDEX jobs 0; LINDEX jobs 699";
     assert!(back.ask(probes) == source.ask(probes));
+}
+
+#[test]
+fn a_hash_with_many_fields_makes_the_round_trip() {
+    let mut source = RealRedis::start(&[]);
+    source.set_up(&format!("HSET hash {}", numbered(5_000, &|n| format!("f{n} {n}"))));
+    assert_eq!(assert_round_trip(&source).ask("HLEN hash; HGET hash f4999"), "5000; 4999");
 }
 
 #[test]
@@ -100,4 +110,18 @@ fn a_collection_that_is_too_large_to_rename_is_announced_and_copied_in_place() {
     for line in ["KEYS *", "SCARD set", "PEXPIRETIME set"] {
         assert_eq!(RespClient::to(cluster.at("a")).call(line), source.call(line));
     }
+
+    // The set grows before the third check of its length, which ends the copy in place. What has arrived stays.
+    let writer = Mutex::new((source, 0));
+    let busy_source = relay(from, move |_, requests| {
+        let (writer, checks) = &mut *writer.lock().unwrap();
+        *checks += usize::from(requests.contains("SCARD"));
+        if *checks == 3 {
+            writer.set_up("SADD set late");
+        }
+        None
+    });
+    let run = import(&format!("{busy_source} --to {}", cluster.at("a").redis())).expect(4);
+    assert!(run.errors.contains("in place") && run.errors.contains("it changed"), "{run:?}");
+    assert_eq!(RespClient::to(cluster.at("a")).ask("SCARD set"), "9");
 }

@@ -1,4 +1,4 @@
-//! No mode makes a Redis evict a key or refuse a write, while it has 4 MiB and four times its largest element free.
+//! No mode makes its source evict a key or refuse a write, while that has 4 MiB and four times its largest element free.
 
 use std::sync::Mutex;
 
@@ -88,4 +88,38 @@ fn a_nearly_full_source_refuses_nothing() {
         "--list-compress-depth",
         "1",
     ]);
+}
+
+#[test]
+fn long_names_and_long_listpacks_are_read_in_parts() {
+    let mut source = RealRedis::start(&["--hash-max-listpack-value", "20000"]);
+    let target = RealRedis::start(&[]);
+    for n in 0..400 {
+        source.set_up(&format!("SET {n:030000} 1; HSET hash f{n} {n:016000}"));
+    }
+    // A longer reply ends the connection.
+    let limit = ["CONFIG", "SET", "client-output-buffer-limit", "normal 3mb 0 0"];
+    source.client.send(&[limit.to_vec()]).unwrap();
+    assert_eq!(source.client.next_text(), "OK");
+    import(&source.to(target.address)).expect(0);
+    compare(&source.to(target.address)).expect(0);
+}
+
+#[test]
+fn a_second_copy_of_a_large_key_makes_the_target_evict_nothing() {
+    let mut source = RealRedis::start(&[]);
+    let mut target = RealRedis::start(&["--maxmemory-policy", "allkeys-lru"]);
+    let route = source.to(target.address);
+    source.set_up("SET small 1");
+    for _ in 0..LARGE_ELEMENTS {
+        source.set_up(&format!("RPUSH jobs {}", "x".repeat(ELEMENT_BYTES)));
+    }
+    import(&route).expect(0);
+    let used = target.info("used_memory");
+    target.set_up(&format!("CONFIG SET maxmemory {}", used + (4 << 20)));
+    assert!(import(&route).expect(4).errors.contains("\"jobs\": the target has no room"));
+    assert_eq!(target.info("evicted_keys"), 0);
+    compare(&route).expect(0);
+    target.set_up(&format!("CONFIG SET maxmemory {}", 4 * used));
+    import(&route).expect(0);
 }

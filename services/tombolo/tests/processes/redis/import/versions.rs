@@ -40,6 +40,20 @@ fn the_way_back_keeps_the_streams_of_redis_6_current() {
 }
 
 #[test]
+fn the_lists_of_redis_6_stay_compressed() {
+    let mut source = RealRedis::start_program(OLDEST, &["--list-compress-depth", "1"]);
+    let target = RealRedis::start(&[]);
+    for _ in 0..100 {
+        source.set_up(&format!("RPUSH jobs {}", numbered(60, &|n| format!("{n:01300}"))));
+    }
+    let used = source.info("used_memory");
+    source.set_up(&format!("CONFIG SET maxmemory {}", used + (4 << 20)));
+    import(&source.to(target.address)).expect(0);
+    compare(&source.to(target.address)).expect(0);
+    assert!(source.info("used_memory") < used + (1 << 20));
+}
+
+#[test]
 fn an_entry_that_a_consumer_has_released_compares_equal_and_can_be_claimed() {
     let cluster = start_alone(&|_| ());
     let mut source = RealRedis::start_program(RECENT, &[]);
