@@ -1,5 +1,6 @@
 //! Probes ask all peers at once and never wait for more answers than they need.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -98,7 +99,7 @@ impl Replicas {
     /// Returns once this region has applied all changes that `needed` regions hold of `item`, or of all
     /// items.
     ///
-    /// Unreachable peers are retried until `retry_until`.
+    /// Unreachable peers are retried until `retry_until`. So are regions with amnesia, this one included, because it may end.
     pub async fn read_quorum(
         &self,
         item: Option<ItemKey>,
@@ -107,7 +108,14 @@ impl Replicas {
         deadline: Instant,
     ) -> Result<(), Shortfall> {
         let probe = Probe { item, suspect: None };
-        let ask = async |peer| loop {
+        let own = self.own.region;
+        let ask = async |peer, mut is_retry| loop {
+            if is_retry {
+                sleep(RETRY).await;
+            }
+            if peer == own {
+                return (own, Ok(!self.has_amnesia()));
+            }
             match self.probe(peer, &probe, deadline).await {
                 Ok(ProbeResult { reply, counts, .. })
                     if self.wait_until_applied(&reply.vector, deadline).await =>
@@ -115,27 +123,40 @@ impl Replicas {
                     return (peer, Ok(counts));
                 }
                 Ok(_) => return (peer, Err("its writes did not arrive in time".to_owned())),
-                Err(_) if Instant::now() < retry_until => sleep(RETRY).await,
+                Err(_) if Instant::now() < retry_until => is_retry = true,
                 Err(cause) => return (peer, Err(cause)),
             }
         };
-        let own = self.own.region;
         let list = self.membership.members();
         let counted = list.members().iter().map(|member| member.region);
-        let mut asked: FuturesUnordered<_> = counted.filter(|it| *it != own).map(ask).collect();
+        let mut asked: FuturesUnordered<_> =
+            counted.filter(|it| *it != own).map(|peer| ask(peer, false)).collect();
         let mut received = Vec::new();
-        let mut uncounted = Vec::new();
+        let mut uncounted = BTreeSet::new();
         let mut causes = Vec::new();
         let mut members = asked.len();
         if !list.is_joining(own) {
             members += 1;
-            if self.has_amnesia() { &mut uncounted } else { &mut received }.push(own);
+            if self.has_amnesia() {
+                uncounted.insert(own);
+                asked.push(ask(own, false));
+            } else {
+                received.push(own);
+            }
         }
         // All members together have every write that still exists.
         while received.len() < needed && received.len() + uncounted.len() < members {
             match timeout_at(deadline, asked.next()).await {
-                Ok(Some((peer, Ok(true)))) => received.push(peer),
-                Ok(Some((peer, Ok(false)))) => uncounted.push(peer),
+                Ok(Some((peer, Ok(true)))) => {
+                    uncounted.remove(&peer);
+                    received.push(peer);
+                }
+                Ok(Some((peer, Ok(false)))) => {
+                    uncounted.insert(peer);
+                    if Instant::now() < retry_until {
+                        asked.push(ask(peer, true));
+                    }
+                }
                 Ok(Some((peer, Err(cause)))) => causes.push((peer, cause)),
                 Ok(None) | Err(_) => {
                     let mut shortfall = self.shortfall(needed, received);

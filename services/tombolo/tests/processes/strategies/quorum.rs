@@ -1,5 +1,7 @@
 //! Any region coordinates, and overlapping quorums miss nothing.
 
+use std::thread;
+
 use serde_json::json;
 
 use super::{assert_refused, get, isolate, put, reconnect};
@@ -13,13 +15,34 @@ fn a_region_that_missed_a_write_reads_it_and_writes_on_top_of_it() {
     assert_eq!((&table["consistency"], &table["warning"]), (&json!("quorum"), &json!(null)));
     a.control_link("c", "pause");
     for value in [1, 3] {
-        assert!(put(a, "t", "k", &[], value).status < 300);
+        let written = put(a, "t", "k", &[], value);
+        assert!(written.status < 300, "{}", written.text());
         assert_eq!(get(c, "t", "k").expect(200)["value"], value);
         put(a, "t", "k", &[], 0).expect(200);
         put(c, "t", "k", &[], value + 1).expect(200);
         let read = get(a, "t", "k").expect(200);
         assert_eq!((&read["value"], &read["conflicts"]), (&json!(value + 1), &json!(null)));
     }
+}
+
+#[test]
+fn a_waiting_read_counts_a_new_directory_as_soon_as_that_has_caught_up() {
+    let mut cluster = LocalCluster::start();
+    cluster.at("a").define_with("t", "register", &json!({"mode": "quorum"}));
+    put(cluster.at("a"), "t", "k", &[], 1).expect(201);
+    cluster.at_mut("c").kill();
+    cluster.at_mut("b").kill_and_wipe();
+    cluster.at_mut("b").start();
+    cluster.at("a").control_link("c", "pause");
+    eventually("b answers, and does not count until it has heard c", || {
+        get(cluster.at("a"), "t", "k?wait_ms=0").text().contains("new or outdated")
+    });
+    let (c, others) = cluster.split_mut("c");
+    thread::scope(|scope| {
+        let read = scope.spawn(|| get(others[0], "t", "k?wait_ms=10000&timeout_ms=20000"));
+        c.start();
+        assert_eq!(read.join().unwrap().expect(200)["value"], 1);
+    });
 }
 
 #[test]
