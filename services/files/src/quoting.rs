@@ -23,7 +23,7 @@ pub enum Quoting {
     Off,
 }
 
-/// What the rows so far show about a file's quoting.
+/// The signs of a file's quoting in the rows so far.
 #[derive(Debug)]
 pub(crate) struct QuotingCheck {
     separator: char,

@@ -39,7 +39,7 @@ pub(super) struct DatabasePair {
 pub(super) struct ServerPair {
     pub(super) source: Server,
     pub(super) target: Server,
-    /// What the check of both ends has found, beside the faults that it refuses.
+    /// The findings of the check of both ends, beside the faults that it refuses.
     warnings: Vec<String>,
 }
 

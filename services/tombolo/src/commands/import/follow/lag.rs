@@ -27,7 +27,7 @@ pub(super) struct LagMeter {
     causes: Vec<String>,
 }
 
-/// What a round has found.
+/// The findings of a round.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct LagReading {
     /// All regions of the target have the writes from before this time. `None` if the round has no news of that.

@@ -1,4 +1,4 @@
-//! What a region can hold can be imported and compared. A key that it cannot hold keeps its old value.
+//! Large keys can be imported and compared. A key that a region cannot hold keeps its old value.
 
 use std::sync::Mutex;
 
