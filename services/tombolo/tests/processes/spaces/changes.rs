@@ -23,6 +23,12 @@ pub(super) fn holds(directory: &Path, text: &str) -> bool {
     })
 }
 
+/// Returns the lines of an export that describe items.
+fn item_lines(export: &str) -> Value {
+    let lines = export.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    lines.filter(|line| line["key"].is_string()).collect()
+}
+
 fn alter(region: &LocalRegion, regions: &[&str]) {
     put_space(region, "eu", &json!({"regions": regions}));
 }
@@ -99,7 +105,9 @@ fn a_region_hands_over_all_that_it_has_before_it_erases_its_copy() {
     let config = cluster.at("b").settings_file.to_str().unwrap();
     let exported =
         CliRun::at(cluster.at("a"), &["export-unshipped", "--config", config, "--space=eu"]);
-    assert_eq!(exported.json()["key"], "stranded");
+    // As a home, b records its new follower in the catalog. That change may be unshipped too.
+    let exported = item_lines(&exported.out);
+    assert_eq!(column(&exported, "key"), json!(["stranded"]));
     cluster.at("a").wait_leader(&["b"]);
     alter(cluster.at("a"), &["a"]);
     cluster.at_mut("b").start();
@@ -107,10 +115,7 @@ fn a_region_hands_over_all_that_it_has_before_it_erases_its_copy() {
         listed(cluster.at("b"), "eu")["here"]["error"].to_string().contains("unshipped.ndjson")
     });
     let saved = copy_of_b.join("unshipped.ndjson");
-    assert_eq!(
-        serde_json::from_slice::<Value>(&fs::read(&saved).unwrap()).unwrap(),
-        exported.json()
-    );
+    assert_eq!(item_lines(&fs::read_to_string(&saved).unwrap()), exported);
     assert!(!holds(&copy_of_b, MARKER) && !backup_of_b.exists());
     fs::remove_file(saved).unwrap();
     await_regions(cluster.at("a"), &["a"]);
