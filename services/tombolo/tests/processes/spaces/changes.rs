@@ -23,12 +23,6 @@ pub(super) fn holds(directory: &Path, text: &str) -> bool {
     })
 }
 
-/// Returns the lines of an export that describe items.
-fn item_lines(export: &str) -> Value {
-    let lines = export.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
-    lines.filter(|line| line["key"].is_string()).collect()
-}
-
 fn alter(region: &LocalRegion, regions: &[&str]) {
     put_space(region, "eu", &json!({"regions": regions}));
 }
@@ -92,7 +86,10 @@ fn a_region_hands_over_all_that_it_has_before_it_erases_its_copy() {
     eventually("b inherits the share", || sell_all().status == 200);
     assert!(!copy_of_a.exists() && !backup_of_a.exists() && backup_of_b.exists());
 
-    // It returns, and the operator removes the other region with a write that only that one has.
+    // A home records each new member in its own time. That change could be unshipped too.
+    b.call("DELETE", "/v1/tables/homed", None).expect(204);
+
+    // The first region returns, and the operator removes the other region with a write that only that one has.
     alter(cluster.at("b"), &["a", "b"]);
     eventually("a has joined again", || {
         column(&listed(cluster.at("a"), "eu")["copies"], "state") == json!(["member", "member"])
@@ -105,9 +102,7 @@ fn a_region_hands_over_all_that_it_has_before_it_erases_its_copy() {
     let config = cluster.at("b").settings_file.to_str().unwrap();
     let exported =
         CliRun::at(cluster.at("a"), &["export-unshipped", "--config", config, "--space=eu"]);
-    // As a home, b records its new follower in the catalog. That change may be unshipped too.
-    let exported = item_lines(&exported.out);
-    assert_eq!(column(&exported, "key"), json!(["stranded"]));
+    assert_eq!(exported.json()["key"], "stranded");
     cluster.at("a").wait_leader(&["b"]);
     alter(cluster.at("a"), &["a"]);
     cluster.at_mut("b").start();
@@ -115,7 +110,10 @@ fn a_region_hands_over_all_that_it_has_before_it_erases_its_copy() {
         listed(cluster.at("b"), "eu")["here"]["error"].to_string().contains("unshipped.ndjson")
     });
     let saved = copy_of_b.join("unshipped.ndjson");
-    assert_eq!(item_lines(&fs::read_to_string(&saved).unwrap()), exported);
+    assert_eq!(
+        serde_json::from_slice::<Value>(&fs::read(&saved).unwrap()).unwrap(),
+        exported.json()
+    );
     assert!(!holds(&copy_of_b, MARKER) && !backup_of_b.exists());
     fs::remove_file(saved).unwrap();
     await_regions(cluster.at("a"), &["a"]);
