@@ -1,5 +1,7 @@
 //! The catalog keeps the [record of losses](crate::LossRecords).
 
+use std::sync::Arc;
+
 use tombolo_causality::VersionVector;
 
 use super::Catalog;
@@ -26,11 +28,15 @@ impl Catalog {
     ///
     /// The new cluster has its own members, spaces and losses.
     #[must_use]
-    pub fn for_another_cluster(self, imported: VersionVector) -> Self {
+    pub fn for_another_cluster(mut self, imported: VersionVector) -> Self {
         // The new members may run the backup's release, which must be able to read the catalog.
         let is_readable = self.gate().allows(Loss::PROTOCOL_MIN);
         let imported = if is_readable { imported } else { VersionVector::new() };
         let losses = LossRecords::after_import(imported);
+        for table in &mut self.tables {
+            let declaration = table.declaration_in_another_cluster(self.members.as_deref());
+            Arc::make_mut(table).declaration = declaration;
+        }
         Self { members: None, losses, ..self }.without_spaces()
     }
 }

@@ -5,8 +5,11 @@
 //!
 //! Only a table that is away stores a declaration. Without one, its acting home is the declared one. So the tables of
 //! earlier releases need no conversion, and neither do those that move before the gate allows a declaration.
+//!
+//! A cluster that begins with another's backup has other memberships, and a space there begins in one region. So its
+//! declarations name only a region, which may join later.
 
-use tombolo_causality::{Dot, RegionId};
+use tombolo_causality::{Dot, Incarnation, RegionId, ReplicaId};
 
 use super::Reconfiguration;
 use crate::{Catalog, Membership, TableDefinition, TableShape};
@@ -17,7 +20,7 @@ pub struct HomeDeclaration {
     /// The region.
     pub region: RegionId,
     /// The change that added the region, or `None` for a founding member. The declaration ends with that
-    /// membership, and a new member of the same name does not inherit it.
+    /// membership, and a new member of the same name does not inherit it. The incarnation 0 stands for any membership.
     pub since: Option<Dot>,
 }
 
@@ -33,6 +36,22 @@ impl HomeDeclaration {
         };
         Some(Self { region, since })
     }
+
+    /// Returns the declaration of whichever member has the name `region`, now or later.
+    fn by_name(region: RegionId) -> Self {
+        Self { region, since: Some(Dot::new(ReplicaId::new(region, Incarnation(0)), 1)) }
+    }
+
+    fn is_by_name(self) -> bool {
+        self == Self::by_name(self.region)
+    }
+}
+
+/// Returns true unless `members` show that `region` is a member, or was one.
+fn may_be_new(region: RegionId, members: Option<&Membership>) -> bool {
+    members.is_none_or(|members| {
+        members.member(region).is_none() && members.removed().iter().all(|it| it.region != region)
+    })
 }
 
 impl TableDefinition {
@@ -53,8 +72,25 @@ impl TableDefinition {
         Some(TableShape { strategy, ..self.shape.clone() })
     }
 
+    /// Returns its declaration for a cluster that begins with a backup of this one, whose `members` are given.
+    pub(crate) fn declaration_in_another_cluster(
+        &self,
+        members: Option<&Membership>,
+    ) -> Option<HomeDeclaration> {
+        self.lasting_declaration(members).map(|it| HomeDeclaration::by_name(it.region))
+    }
+
     fn valid_declaration(&self, members: Option<&Membership>) -> Option<HomeDeclaration> {
-        self.declaration.filter(|it| HomeDeclaration::of(it.region, members) == Some(*it))
+        let declaration = self.declaration?;
+        let present = HomeDeclaration::of(declaration.region, members)?;
+        (declaration == present || declaration.is_by_name()).then_some(declaration)
+    }
+
+    /// Returns the declaration if it is valid, or if its region may still join.
+    fn lasting_declaration(&self, members: Option<&Membership>) -> Option<HomeDeclaration> {
+        let awaited =
+            self.declaration.filter(|it| it.is_by_name() && may_be_new(it.region, members));
+        self.valid_declaration(members).or(awaited)
     }
 }
 
@@ -73,8 +109,14 @@ impl Catalog {
         let home = table.shape.strategy.home();
         match change {
             Reconfiguration::Home(to, _) => {
-                let at_home = || HomeDeclaration::of(home?, members);
-                table.valid_declaration(members).or_else(at_home).filter(|it| it.region != *to)
+                let is_imported = self.losses().imported().contains(&table.id.0);
+                let at_home = || match home? {
+                    home if is_imported && may_be_new(home, members) => {
+                        Some(HomeDeclaration::by_name(home))
+                    }
+                    home => HomeDeclaration::of(home, members),
+                };
+                table.lasting_declaration(members).or_else(at_home).filter(|it| it.region != *to)
             }
             Reconfiguration::Declare(_) => None,
             // A strategy with another home declares that.
@@ -109,6 +151,7 @@ mod tests {
     struct Cluster {
         leader: Leader,
         follower: Applier,
+        founding: Membership,
     }
 
     impl Cluster {
@@ -116,12 +159,28 @@ mod tests {
         fn new(protocol: u8, group: &str) -> Self {
             let mut catalog = Catalog::default();
             catalog.upgrade(protocol);
-            let follower =
-                Applier::resume(VersionVector::new(), HybridTimestamp::default(), catalog);
-            let mut cluster =
-                Self { leader: Leader::resume(replica("z"), follower.clone()), follower };
+            let mut cluster = Self::resume(VersionVector::new(), catalog, &["z", "a", "b", "c"]);
             assert!(cluster.define("t", led("a", Acks::Sync, group)));
             cluster
+        }
+
+        fn resume(vector: VersionVector, catalog: Catalog, founders: &[&str]) -> Self {
+            let follower = Applier::resume(vector, HybridTimestamp::default(), catalog);
+            let leader = Leader::resume(replica("z"), follower.clone());
+            Self { leader, follower, founding: founding(founders) }
+        }
+
+        /// Returns a new cluster that begins with a backup of this one.
+        fn restored(&self, founders: &[&str]) -> Self {
+            let vector = self.follower.applied().clone();
+            let catalog =
+                Catalog::clone(self.follower.catalog()).for_another_cluster(vector.clone());
+            Self::resume(vector, catalog, founders)
+        }
+
+        fn add(&mut self, name: &str) {
+            let address = MemberAddress::new("x:1").unwrap();
+            self.change_members(MemberCommand::Add { region: region(name), address });
         }
 
         fn follow(&mut self, change: &Change) {
@@ -171,8 +230,7 @@ mod tests {
         }
 
         fn change_members(&mut self, command: MemberCommand) {
-            let founding = founding(&["z", "a", "b", "c"]);
-            let decided = self.leader.decide_members(1, &founding, command).unwrap();
+            let decided = self.leader.decide_members(1, &self.founding, command).unwrap();
             let crate::leader::MemberDecision::Change(change) = decided else { panic!() };
             self.follow(&change);
         }
@@ -249,8 +307,7 @@ mod tests {
         cluster.change_members(MemberCommand::Remove { region: region("a"), is_lost: false });
         assert_eq!(cluster.homes("t"), "bb");
 
-        let address = MemberAddress::new("x:1").unwrap();
-        cluster.change_members(MemberCommand::Add { region: region("a"), address });
+        cluster.add("a");
         assert_eq!(cluster.homes("t"), "bb");
         cluster.fail_over("t", "a");
         assert_eq!(cluster.homes("t"), "ab");
@@ -262,6 +319,29 @@ mod tests {
         cluster.change_members(MemberCommand::Remove { region: region("a"), is_lost: false });
         cluster.fail_over("t", "b");
         assert_eq!(cluster.table("t").declaration, None);
+    }
+
+    #[test]
+    fn a_declared_home_counts_in_another_cluster_once_its_region_has_joined() {
+        for acting in ["a", "b"] {
+            let mut former = Cluster::new(6, "");
+            former.fail_over("t", acting);
+            let mut cluster = former.restored(&["z"]);
+            cluster.fail_over("t", "z");
+            cluster.add("c");
+            assert_eq!(cluster.homes("t"), "zz");
+            cluster.fail_over("t", "z");
+            cluster.add("a");
+            assert_eq!(cluster.homes("t"), "za");
+        }
+    }
+
+    #[test]
+    fn a_declaration_that_has_ended_does_not_return_in_another_cluster() {
+        let mut former = Cluster::new(6, "");
+        former.fail_over("t", "b");
+        former.change_members(MemberCommand::Remove { region: region("a"), is_lost: false });
+        assert_eq!(former.restored(&["z", "a", "b"]).homes("t"), "bb");
     }
 
     #[test]

@@ -88,7 +88,7 @@ impl Homes {
             let reign = &watched.table.reign;
             let stays = replicas.detours.is_bridged(home)
                 && reign.outlasts_cut(watched.settings.acks, &suspects);
-            if !stays && successor(reign, &members, &suspects) == Some(own) {
+            if !stays && successor(home, reign, &members, &suspects) == Some(own) {
                 steps.push(watched.step(Reconfiguration::Home(own, Takeover::Unplanned)));
             }
         }
