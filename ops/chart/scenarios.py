@@ -120,7 +120,7 @@ def files(kubelet: Kubelet) -> None:
     role = {"eks.amazonaws.com/role-arn": "role"}
     region.upgrade(
         redis={"enabled": True},
-        backup=BUCKET | {"intervalSeconds": 2_592_000},
+        backup=BUCKET | {"intervalSeconds": 2_592_000, "archiveIntervalSeconds": 1},
         extraEnvSecrets=["id"],
         env={"AWS_SECRET_ACCESS_KEY": {"secretKeyRef": {"name": "key", "key": "password"}}},
         serviceAccount={"annotations": role},
@@ -138,6 +138,7 @@ def files(kubelet: Kubelet) -> None:
     expect("Redis's answer", run(*redis, "-a", token, "PING"), "PONG\n")
     expect("Redis's answer without a token", run(*redis, "GET", "k").split()[0], "NOAUTH")
     kubelet.until("the backup is uploaded", lambda: "scheduled backup finished" in pod.log())
+    # Only the archive has this write. A stop adds its last piece.
     region.write(2)
 
     region.upgrade(restore={"from": BACKUPS, "latest": True}, stopPauseSeconds=0)
@@ -146,7 +147,8 @@ def files(kubelet: Kubelet) -> None:
     region.upgrade(storage={"directory": "data-2"})
     expect_exit(region.wait_job(), 0)
     region.start_after_restore()
-    expect("the restored item", region.read(), 1)
+    expect("the restored item", region.read(), 2)
+    region.write(3)
     region.upgrade(storage={"directory": ""})
     region.wait_ready()
     expect("the item in the former directory", region.read(), 2)

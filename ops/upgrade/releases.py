@@ -26,6 +26,9 @@ class Release:
         """In 0.4.0, every move of a table declares its new home."""
         return self.version != "0.4.0"
 
+    def has_archive(self) -> bool:
+        return self.version != "0.4.0"
+
 
 def identify(binary: str | pathlib.Path) -> Release:
     output = subprocess.check_output([binary, "--version"], text=True, timeout=TIMEOUT_S).strip()

@@ -4,6 +4,7 @@ import signal
 
 from . import load, operations, protocols, releases, rest_load, space, tables
 from .assertions import Failure
+from .backups import Backups
 from .conflicts import Conflicts
 from .cursors import Cursors
 from .deadlines import Deadlines
@@ -20,6 +21,7 @@ class Scenario:
         self.regions = regions
         self.old = old
         self.new = new
+        backups = Backups(regions[0], old)
         for region in regions:
             region.start(self.old)
         for region in regions:
@@ -39,6 +41,7 @@ class Scenario:
         self.retired = load.Client("retired", first)
         for _ in range(load.ROUNDS):
             self.retired.write_round()
+        backups.check_restore(new)
         self.clients = [load.Client(region.name, region) for region in regions]
         for client in self.clients:
             client.start()

@@ -29,6 +29,8 @@ class Site:
         self.logs = logs
         # Without a database, the regions are on files.
         self.database_url: str | None = None
+        # Further variables for the next start of a region.
+        self.variables: dict[str, dict[str, str]] = {}
 
         members = [f"{name}={self.address(name)}:{self.port(name, REPLICATION)}" for name in NAMES]
         command = [str(release.binary), "init", *members, "--cluster=upgrade-check", f"--dir={data}"]
@@ -55,7 +57,7 @@ class Site:
 
     def region_environment(self, region: str) -> dict[str, str]:
         """Adds settings to those of the file."""
-        variables = clean_environment()
+        variables = clean_environment() | self.variables.pop(region, {})
         variables["TOMBOLO__LISTEN__REDIS"] = f"127.0.0.1:{self.port(region, REDIS)}"
         # The old release must leave items in the state file too, and not only in the journal.
         variables["TOMBOLO__OVERLAY__SEAL_BYTES"] = "262144"

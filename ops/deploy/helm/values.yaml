@@ -79,7 +79,7 @@ restore:
   # A backup: s3://BUCKET/PREFIX/NAME or /var/lib/tombolo/backups/NAME. While this is set, THE REGION IS STOPPED,
   # and a Job restores it. The Job refuses a directory or a database that has data.
   from: ""
-  # Take the newest backup in the folder `from`.
+  # Take the newest backup in the folder `from`, or the one that it names, and replay its archive.
   latest: false
   # Restore every space of the region, and not only `default`.
   all: false

@@ -106,6 +106,10 @@ pub struct RegionBody {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "openapi", schema(nullable = false))]
     pub backup_archive: Option<BackupArchiveBody>,
+    /// The paths and URLs of up to 100 scheduled backups that have its name, but belong to another history. They are never pruned.
+    /// It needs `monitor` for all tables.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unrelated_backups: Vec<String>,
     #[cfg_attr(feature = "openapi", schema(value_type = ResourcesBody))]
     pub resources: Option<ResourcesBody>,
     #[serde(default)]

@@ -192,6 +192,14 @@ fn a_scheduled_backup_is_overdue_after_two_intervals() {
 }
 
 #[test]
+fn the_backups_of_another_history_are_named() {
+    assert_eq!(
+        after(&[("/1/region", &json!({"unrelated_backups": ["/one", "s3://two"]}))]),
+        "b has backups of another history, which are never pruned: /one, s3://two"
+    );
+}
+
+#[test]
 fn a_stalled_archive_is_reported_and_a_gap_for_an_hour() {
     let with = |is_stalled: bool, gap_at: &str| {
         let archive = json!({"bytes": 0, "is_stalled": is_stalled, "gap_at": gap_at});

@@ -18,6 +18,7 @@ mod failure;
 mod listing;
 mod pieces;
 mod placements;
+mod relation;
 mod repository;
 mod retry;
 mod schedule;

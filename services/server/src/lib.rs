@@ -17,6 +17,7 @@ mod source;
 mod systemd;
 pub mod unshipped;
 
+pub use self::memory::fit_command_memory;
 pub use self::pages::PageRegion;
 pub use self::serve::{READY, ServeOptions, run, url};
 pub use self::signals::Signals;

@@ -58,6 +58,14 @@ pub(crate) fn fit(settings: &mut Settings, config: Option<&Path>) {
     }
 }
 
+/// Applies the memory bound to the `settings` of a command that opens a region's state, such as a restore.
+pub fn fit_command_memory(settings: &mut Settings) {
+    settings.fit_memory(available::bytes(Path::new("/")));
+    if !settings.has_ample_memory() {
+        avoid_huge_pages();
+    }
+}
+
 /// Takes no further huge pages, unless the operator has chosen. Call it before a further space starts.
 ///
 /// A space has seven threads, and each keeps a nearly empty page for every size of allocation. Huge pages make

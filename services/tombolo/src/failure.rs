@@ -123,11 +123,15 @@ pub(crate) enum CliError {
     LeftOut,
     #[error("the data named above would be left out")]
     WouldLeaveOut,
+    #[error("restored {restored} as of {as_of}, but it may lack writes: {}", reasons.join("; "))]
+    IncompleteRestore { restored: String, as_of: String, reasons: Vec<String> },
     #[error(
-        "restored {restored}, but it may lack the writes of backups that cannot be read: {}",
-        unreadable.join(", ")
+        "{} holds backups of unrelated histories, as after a start on an empty volume, so nothing was restored. \
+         Pass the right one of these as --from:\n  {}",
+        location.display(),
+        newest.join("\n  ")
     )]
-    OlderBackup { restored: String, unreadable: Vec<String> },
+    SeveralHistories { location: PathBuf, newest: Vec<String> },
     #[error(
         "{} has an old list of spaces, so nothing was restored; by the backup that {region} took at {taken_at}, {}. \
          Restore that backup (with --foreign in another region), or pass --old-placement to undo the change",
@@ -310,7 +314,7 @@ impl CliError {
     /// Returns the exit code: 1 failed, 2 wrong usage, 3 not found, 4 refused or in conflict, 5 unreachable.
     pub(crate) fn code(&self) -> u8 {
         match self {
-            Self::Usage { .. } | Self::Header { .. } => 2,
+            Self::Usage { .. } | Self::Header { .. } | Self::SeveralHistories { .. } => 2,
             Self::StoredSpace(error) => error.exit_code(),
             Self::Refused(ProblemReply { status: 404, .. })
             | Self::Missing { .. }
@@ -327,7 +331,7 @@ impl CliError {
             | Self::HomeOutsideSpace { .. }
             | Self::LeftOut
             | Self::WouldLeaveOut
-            | Self::OlderBackup { .. }
+            | Self::IncompleteRestore { .. }
             | Self::OldPlacement { .. }
             | Self::NeedsNewCluster { .. }
             | Self::LeftSpace { .. }

@@ -9,8 +9,8 @@ use tokio::time::sleep;
 use tombolo_replication::space::Residency;
 use tombolo_settings::CacheSizes;
 use tombolo_storage::View;
-use tombolo_storage::backup::LastBackups;
 use tombolo_storage::backup::archive::{Archive, ArchivePoint};
+use tombolo_storage::backup::{LastBackups, Lineage};
 use tombolo_storage::disk::Disk;
 use tombolo_storage::journal::{JournalPosition, JournalReader};
 
@@ -111,6 +111,21 @@ impl<'a> Maintenance<'a> {
     /// Returns the state of the archive, if this process keeps one.
     pub fn archive_status(self) -> Option<ArchiveStatus> {
         self.0.backups.archive_status().clone()
+    }
+
+    /// Returns the lineage of the region's data. Returns `None` while the region may lack a part of it.
+    pub fn lineage(self) -> Option<Lineage> {
+        Some(Lineage::new(self.0.replica(), self.0.data().complete_view().ok()?.vector()))
+    }
+
+    /// Publishes the paths and URLs of the scheduled backups that belong to another history.
+    pub fn report_unrelated_backups(self, locations: Vec<String>) {
+        *self.0.backups.unrelated() = locations;
+    }
+
+    /// Returns the paths and URLs of the scheduled backups that belong to another history.
+    pub fn unrelated_backups(self) -> Vec<String> {
+        self.0.backups.unrelated().clone()
     }
 
     /// Returns the list of spaces that a backup would get now.

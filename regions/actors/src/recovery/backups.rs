@@ -130,6 +130,7 @@ struct BackupState {
     permits: Arc<Semaphore>,
     is_stopping: AtomicBool,
     archive: Mutex<Option<ArchiveStatus>>,
+    unrelated: Mutex<Vec<String>>,
     last: Mutex<LastBackups>,
     /// The data directory, which keeps `last`. This lock orders the writers of its file, so that no reader waits for a sync.
     disk: Mutex<Arc<dyn Disk>>,
@@ -154,6 +155,7 @@ impl Backups {
             permits: Arc::new(Semaphore::new(RUNS_MAX as usize)),
             is_stopping: AtomicBool::new(false),
             archive: Mutex::default(),
+            unrelated: Mutex::default(),
             last: Mutex::new(last),
             disk: Mutex::new(Arc::clone(disk)),
         }))
@@ -178,6 +180,10 @@ impl Backups {
 
     pub(crate) fn archive_status(&self) -> MutexGuard<'_, Option<ArchiveStatus>> {
         self.0.archive.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn unrelated(&self) -> MutexGuard<'_, Vec<String>> {
+        self.0.unrelated.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn last(&self) -> LastBackups {

@@ -7,6 +7,7 @@
 //! Each piece holds the frames up to one view, and the hash of what precedes it. Its header says where the journal
 //! goes on, so the folder is the archive's only state. A piece gets its name once it is durable.
 
+mod archived_backup;
 mod name;
 mod piece;
 mod replay;
@@ -19,10 +20,13 @@ use tombolo_causality::{RegionId, ReplicaId};
 use tombolo_protocol::{JournalFrame, JournalRecord, RegionPosition, change_stamp};
 use tombolo_replication::{StreamPosition, Streams};
 
+pub use self::archived_backup::{
+    ArchivedBackup, ArchivedState, PieceFile, PieceFiles, PieceSource,
+};
 pub use self::name::PieceName;
 pub use self::piece::PieceReader;
 use self::piece::{PieceHash, PieceHeader, PieceWriter};
-pub use self::replay::{ArchivedBackup, PieceSource, ReplayError, Replayed, TimeRestore};
+pub use self::replay::{ArchiveReplay, ReplayError, Replayed};
 use crate::disk::Disk;
 use crate::journal::{JournalPosition, JournalReader, ReadError};
 use crate::records::small_file;

@@ -10,9 +10,10 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
+use tombolo_replication::Catalog;
 use tombolo_replication::space::Residency;
 
-use super::{BackupManifest, RestoreError, verify};
+use super::BackupManifest;
 use crate::disk::Disk;
 use crate::records::small_file;
 
@@ -82,15 +83,14 @@ impl BackupPlacement {
         })
     }
 
-    /// Takes the list from the state file of a backup of `default`. It reads that whole file, and changes nothing.
-    pub fn from_state(folder: &Path, manifest: &BackupManifest) -> Result<Self, RestoreError> {
-        let (_, catalog) = verify(folder)?;
-        Ok(Self {
+    /// Returns the placement of a backup of `default`, whose data has the list.
+    pub fn of_default(manifest: &BackupManifest, catalog: &Catalog) -> Self {
+        Self {
             cluster: manifest.cluster.clone(),
             author: manifest.author,
             taken_at_ms: manifest.taken_at_ms,
             residency: Residency::of_default(catalog.spaces()),
-        })
+        }
     }
 
     /// Returns the newest list of this cluster among `others`, if it is newer than this one.

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use tombolo_bodies::backups::{BackupArchiveBody, BackupBody, BackupPlacementBody};
 use tombolo_datatypes::JsonText;
 use tombolo_region::{CompletedBackup, RecordedBy, Region};
+use tombolo_replication::access::Scope;
 
 use crate::admin::region::vector_object;
 use crate::http::rfc3339;
@@ -66,6 +67,12 @@ pub(crate) fn archive_body(region: &Region) -> Option<BackupArchiveBody> {
         is_stalled: status.is_stalled(region.data().clock_ms()),
         gap_at: region.maintenance().last_backups().gap_at_ms.map(rfc3339::text),
     })
+}
+
+/// Names the backups of another history. Their places come from the settings, so the caller needs the same scope.
+pub(crate) fn unrelated(region: &Region, request: &ApiRequest<'_>) -> Vec<String> {
+    let may_see = request.context.grants().check_unconfined(Scope::Monitor).is_ok();
+    if may_see { region.maintenance().unrelated_backups() } else { Vec::new() }
 }
 
 /// Answers `POST /v1/backups`.

@@ -122,6 +122,7 @@ pub(crate) async fn get(
         last_backup_at: (backup_ms > 0).then(|| rfc3339::text(backup_ms)),
         backup_placement: Some(backups::placement_body(region)),
         backup_archive: backups::archive_body(region),
+        unrelated_backups: backups::unrelated(region, request),
         resources: Some(resources_body(region, load)),
         feed: feed_body(region),
         security: SecurityBody {

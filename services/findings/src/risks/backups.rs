@@ -35,6 +35,27 @@ pub(super) fn check(status: &ClusterStatus) -> Vec<Finding> {
     }
     risks.extend(old_placements(status));
     risks.extend(archives(status));
+    risks.extend(other_histories(status));
+    risks
+}
+
+fn other_histories(status: &ClusterStatus) -> Vec<Finding> {
+    let mut risks = Vec::new();
+    for (report, region) in status.current() {
+        let backups: Vec<_> = region.unrelated_backups.iter().map(String::as_str).collect();
+        if backups.is_empty() {
+            continue;
+        }
+        let problem = format!(
+            "{} has backups of another history, which are never pruned: {}",
+            report.name,
+            format::abridge(&backups)
+        );
+        let advice = "The region may have started without its data. If it still lacks that data, restore it. \
+                      Otherwise remove these backups, or move them to another folder; see \
+                      docs/operating/lost-machine.md.";
+        risks.push(Finding::warning(Check::Backups, problem, advice));
+    }
     risks
 }
 

@@ -35,6 +35,9 @@ const FIRST_GAP_PAUSE: Duration = Duration::from_secs(5);
 /// as the first.
 const LONGEST_GAP_PAUSE: Duration = Duration::from_mins(15);
 
+/// The number of pieces after which the folders are listed again, because others may have removed files.
+const PIECES_PER_LISTING: u32 = 360;
+
 /// The archives of one space. Without `backup.archive_interval_s` it opens none.
 #[derive(Debug)]
 pub(super) struct Archiver {
@@ -56,7 +59,8 @@ struct ArchiverState {
     open: Option<Vec<Arc<OpenArchive>>>,
     /// The finished backups, by their folders.
     ranges: BTreeMap<String, BackupRange>,
-    has_all_ranges: bool,
+    /// The time at which the repository last gave all of them.
+    ranges_read_at: Option<Instant>,
     is_writing_failed: bool,
     is_upload_failed: bool,
     /// The time up to which all live archives had come when there last was one.
@@ -235,9 +239,10 @@ impl Archiver {
         }
     }
 
-    /// Returns true until [`Self::read_ranges`] has succeeded.
+    /// Returns true unless [`Self::read_ranges`] has succeeded recently.
     pub(super) fn lacks_ranges(&self) -> bool {
-        !lock(&self.state).has_all_ranges
+        let age_max = self.settings.archive_interval.saturating_mul(PIECES_PER_LISTING);
+        lock(&self.state).ranges_read_at.is_none_or(|read_at| read_at.elapsed() >= age_max)
     }
 
     /// Lists the pieces of all backups of `series`. Blocks.
@@ -262,7 +267,7 @@ impl Archiver {
             self.ended.notify_one();
         }
         state.ranges = ranges;
-        state.has_all_ranges = true;
+        state.ranges_read_at = Some(Instant::now());
         drop(state);
         self.review();
         Ok(())
@@ -283,12 +288,17 @@ impl Archiver {
             if progress.is_live() {
                 current_ms.push(progress.until_ms().max(progress.opened_ms));
             }
-            if progress.is_finished && !progress.pieces.is_empty() {
+            if progress.is_lost {
+                state.ranges.remove(&archive.folder);
+            } else if progress.is_finished && !progress.pieces.is_empty() {
                 let from_ms = progress.taken_at_ms;
                 let range =
                     BackupRange { from_ms, until_ms: progress.until_ms(), bytes: progress.bytes };
                 let known = state.ranges.entry(archive.folder.clone()).or_insert(range);
-                *known = BackupRange { until_ms: range.until_ms.max(known.until_ms), ..range };
+                // The end is unknown until the bucket is listed.
+                if range.until_ms > 0 {
+                    *known = range;
+                }
             }
         }
         if let Some(least_ms) = current_ms.into_iter().min() {

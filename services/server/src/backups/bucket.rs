@@ -1,6 +1,6 @@
 //! A repository in S3-compatible storage. It holds the same files as a directory does.
 //!
-//! All calls block. Files move in parts, and one part is in memory at a time.
+//! All calls block. Files move in parts. One part is in memory at a time, or small pieces of that size together.
 
 mod archive;
 mod progress;
@@ -8,7 +8,7 @@ mod upload;
 
 use std::fmt;
 use std::fs::{self, File};
-use std::io::{self, Seek as _, Write as _};
+use std::io::{self, Write as _};
 use std::path::Path;
 
 use anyhow::ensure;
@@ -16,7 +16,7 @@ use object_store::list::{PaginatedListOptions, PaginatedListStore as _};
 use object_store::path::Path as Key;
 use object_store::{GetOptions, ObjectStore as _, ObjectStoreExt as _};
 use tombolo_settings::{Backup, S3Url};
-use tombolo_storage::backup::archive::PieceName;
+use tombolo_storage::backup::archive::{PieceFile, PieceName};
 use tombolo_storage::backup::{
     BackupManifest, BackupPlacement, MANIFEST_FILE, PLACEMENT_FILE, STATE_FILE, TOKEN_FILE,
 };
@@ -248,26 +248,19 @@ impl Repository for Bucket {
         Ok(files.filter_map(|(file, bytes)| Some((PieceName::parse(&file)?, bytes))).collect())
     }
 
-    /// A piece of several parts goes through a temporary file, which ends with its reader.
-    fn open_piece(
-        &self,
-        folder: &str,
-        name: PieceName,
-        bytes: u64,
-    ) -> io::Result<Box<dyn io::Read + Send>> {
-        let file = name.to_string();
-        if bytes <= PART_BYTES {
-            let content = self.read(folder, &file, RetryTime::Long).map_err(BackupFault::from)?;
-            return Ok(Box::new(io::Cursor::new(content.ok_or(io::ErrorKind::NotFound)?)));
+    fn open_piece(&self, folder: &str, name: PieceName, bytes: u64) -> io::Result<PieceFile> {
+        if bytes > PART_BYTES {
+            return self.download_piece(folder, name, bytes);
         }
-        let mut copy = tempfile::tempfile()?;
-        let copied = self.download_parts(&self.key(folder, &file), bytes, &mut copy, &|_, _| {});
-        copied.map_err(|error| match error {
-            DownloadError::Backup(fault) => io::Error::from(fault),
-            DownloadError::Copy(error) => error,
-        })?;
-        copy.rewind()?;
-        Ok(Box::new(copy))
+        let content = self.read(folder, &name.to_string(), RetryTime::Long);
+        archive::in_memory(content)
+    }
+
+    fn open_batch(&self, folder: &str, pieces: &[(PieceName, u64)]) -> Vec<io::Result<PieceFile>> {
+        match archive::batch(pieces) {
+            [(name, bytes)] => vec![self.open_piece(folder, *name, *bytes)],
+            small => self.read_pieces(folder, small),
+        }
     }
 
     fn remove(&self, folder: &str) -> anyhow::Result<()> {

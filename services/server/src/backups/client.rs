@@ -1,4 +1,4 @@
-//! Sends single requests to a bucket, and repeats them. All calls block.
+//! Sends requests to a bucket, and repeats them. All calls block.
 //!
 //! `object_store` would repeat a request with its first signature, and tell nobody. Here each attempt is signed
 //! anew, with credentials that are read again after a failure, and each wait is reported.
@@ -11,6 +11,7 @@ use std::time::Instant;
 
 use anyhow::{Context as _, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use futures_util::future::join_all;
 use md5::{Digest as _, Md5};
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey, AwsCredentialProvider};
 use object_store::{ClientOptions, PutPayload, RetryConfig, StaticCredentialProvider};
@@ -171,6 +172,20 @@ impl S3Client {
         request: impl AsyncFn(&S3Attempt) -> anyhow::Result<T>,
     ) -> Result<T, BucketError> {
         self.block_on(self.repeat(action, time, None, request))
+    }
+
+    /// Works like [`Self::send`], for several actions at the same time. Returns their results in their order.
+    pub(super) fn send_all<T>(
+        &self,
+        requests: Vec<(String, impl AsyncFn(&S3Attempt) -> anyhow::Result<T>)>,
+        time: RetryTime,
+    ) -> Vec<Result<T, BucketError>> {
+        let count = requests.len();
+        let sent = requests
+            .into_iter()
+            .map(async |(action, request)| self.repeat(&action, time, None, request).await);
+        let results = self.block_on(async { Ok(join_all(sent).await) });
+        results.unwrap_or_else(|error| (0..count).map(|_| Err(error.clone())).collect())
     }
 
     /// Works like [`Self::send`], for a request that stores `body`. It carries the body's checksum.

@@ -28,6 +28,8 @@ const EXCHANGE_TIME_MAX: Duration = Duration::from_mins(5);
 pub(super) const FIRST_STALL_TIMEOUT: Duration = Duration::from_secs(20);
 /// The largest response: a part of a file, or a page of a listing.
 const RESPONSE_BYTES_MAX: u64 = 16 << 20;
+/// The most requests that one client sends at the same time.
+pub(super) const CONCURRENT_REQUESTS_MAX: usize = 32;
 
 #[derive(Clone, Debug)]
 pub(super) struct Connector {
@@ -89,6 +91,8 @@ fn config() -> Config {
     Agent::config_builder()
         .http_status_as_error(false)
         .proxy(None)
+        .max_idle_connections(CONCURRENT_REQUESTS_MAX)
+        .max_idle_connections_per_host(CONCURRENT_REQUESTS_MAX)
         .max_redirects(0)
         .max_redirects_will_error(false)
         .timeout_resolve(Some(CONNECT_TIMEOUT))

@@ -1,11 +1,11 @@
-//! The pieces of a backup's archive are files in its folder. A restore to a time reads them one after another.
+//! The pieces of a backup's archive are files in its folder. A replay reads them in order.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::Path;
-use std::{fmt, fs};
+use std::{fmt, fs, iter};
 
-use tombolo_storage::backup::archive::{PieceName, PieceSource};
+use tombolo_storage::backup::archive::{PieceFile, PieceFiles, PieceName, PieceSource};
 
 use super::{BackupFault, Repository, RetryTime};
 
@@ -38,8 +38,8 @@ pub struct FolderPieces<'a> {
     folder: String,
     sizes: PieceSizes,
     chain: Vec<PieceName>,
-    /// The content of the last piece, if that has no frames.
-    empty_piece: Vec<u8>,
+    /// The content of the last piece, if that has no frames and can be read.
+    empty_piece: Option<Vec<u8>>,
 }
 
 impl fmt::Debug for FolderPieces<'_> {
@@ -52,18 +52,26 @@ impl<'a> FolderPieces<'a> {
     /// Lists the archive in `folder`.
     pub fn list(repository: &'a dyn Repository, folder: &str) -> io::Result<Self> {
         let mut replaced = None;
+        let mut is_first = true;
         loop {
             let sizes = repository.pieces(folder, RetryTime::Long)?;
             let chain = PieceName::chain(sizes.keys().copied());
             let last = chain.last().copied().filter(|last| last.is_empty());
             let folder = folder.to_owned();
-            let mut pieces = Self { repository, folder, sizes, chain, empty_piece: Vec::new() };
+            let pieces = Self { repository, folder, sizes, chain, empty_piece: None };
+            // A long listing can miss a piece that is added meanwhile, and still show the next.
+            if std::mem::take(&mut is_first) && pieces.missing().is_some() {
+                continue;
+            }
             let Some(last) = last else { return Ok(pieces) };
-            match pieces.open(last).and_then(|mut file| file.read_to_end(&mut pieces.empty_piece)) {
+            let mut content = Vec::new();
+            match pieces.open(last).and_then(|mut file| file.read_to_end(&mut content)) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound && replaced != Some(last) => {
                     replaced = Some(last);
                 }
-                read => return read.map(|_| pieces),
+                Err(outage) if BackupFault::is_outage(&outage) => return Err(outage),
+                // The pieces before an unreadable one still count. Its reader meets the failure again.
+                read => return Ok(Self { empty_piece: read.is_ok().then_some(content), ..pieces }),
             }
         }
     }
@@ -73,22 +81,44 @@ impl<'a> FolderPieces<'a> {
         &self.chain
     }
 
+    /// Returns the number of the piece whose absence cuts the archive short, if later ones exist.
+    pub fn missing(&self) -> Option<u64> {
+        let next = self.chain.iter().filter(|name| !name.is_empty()).count() as u64;
+        self.sizes.keys().any(|name| name.number > next).then_some(next)
+    }
+
+    /// Returns all pieces, also those after a missing one.
+    pub fn listed(&self) -> impl Iterator<Item = PieceName> {
+        self.sizes.keys().copied()
+    }
+
     /// Returns the length of a piece, or 0 for an unknown one.
     pub fn bytes(&self, name: PieceName) -> u64 {
         self.sizes.get(&name).copied().unwrap_or(0)
     }
 
-    fn open(&self, name: PieceName) -> io::Result<Box<dyn Read + Send>> {
+    fn open(&self, name: PieceName) -> io::Result<PieceFile> {
         self.repository.open_piece(&self.folder, name, self.bytes(name))
     }
 }
 
 impl PieceSource for FolderPieces<'_> {
-    fn open_piece(&self, name: PieceName) -> io::Result<Box<dyn Read + Send>> {
-        if name.is_empty() {
-            return Ok(Box::new(io::Cursor::new(self.empty_piece.clone())));
+    fn open_piece(&self, name: PieceName) -> io::Result<PieceFile> {
+        match &self.empty_piece {
+            Some(content) if name.is_empty() => Ok(Box::new(io::Cursor::new(content.clone()))),
+            _ => self.open(name),
         }
-        self.open(name)
+    }
+
+    fn open_pieces<'a>(&'a self, names: &'a [PieceName]) -> PieceFiles<'a> {
+        let pieces: Vec<_> = names.iter().map(|name| (*name, self.bytes(*name))).collect();
+        let mut opened = 0;
+        let batches = iter::from_fn(move || {
+            let batch = self.repository.open_batch(&self.folder, &pieces[opened..]);
+            opened += batch.len();
+            (!batch.is_empty()).then_some(batch)
+        });
+        Box::new(batches.flatten())
     }
 }
 

@@ -9,7 +9,7 @@ use tombolo_storage::with_causes;
 use super::failure::BucketError;
 use super::{BackupFault, Repository, RetryTime, ScheduledName};
 
-/// Reads the placements of the cluster of `restored`, by their folders.
+/// Reads the placements of the cluster and the history of `restored`, by their folders.
 ///
 /// `report` gets each scheduled backup of that cluster whose placement cannot be read. Other folders may hold anything.
 ///
@@ -31,7 +31,9 @@ pub fn read_placements(
         let time = if is_older { RetryTime::Brief } else { RetryTime::Long };
         match repository.placement(&folder, time) {
             Ok(Some(placement)) if placement.cluster == restored.cluster => {
-                placements.insert(folder, placement);
+                if !is_unrelated(repository, &folder, &placement, restored) {
+                    placements.insert(folder, placement);
+                }
             }
             Err(outage @ BackupFault::Unavailable { .. }) if !is_older => return Err(outage),
             Err(fault) if name.is_some() => report(&folder, &fault),
@@ -39,6 +41,22 @@ pub fn read_placements(
         }
     }
     Ok(placements)
+}
+
+/// Returns true if the backup in `folder` is known to be of another history, as after a start on an empty volume.
+fn is_unrelated(
+    repository: &dyn Repository,
+    folder: &str,
+    placement: &BackupPlacement,
+    restored: &BackupManifest,
+) -> bool {
+    let own = restored.lineage();
+    // Nothing shows the descendants of a backup without changes.
+    if restored.vector.is_empty() || own.contains(placement.author) {
+        return false;
+    }
+    let manifest = repository.manifest(folder, RetryTime::Brief);
+    manifest.is_ok_and(|other| !own.is_related_to(&other.lineage()))
 }
 
 fn listing_fault(error: &anyhow::Error) -> BackupFault {

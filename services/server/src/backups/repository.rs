@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 
 use anyhow::Context as _;
-use tombolo_storage::backup::archive::PieceName;
+use tombolo_storage::backup::archive::{PieceFile, PieceName};
 use tombolo_storage::backup::{
     BackupManifest, BackupPlacement, MANIFEST_FILE, ManifestError, PLACEMENT_FILE, RestoreError,
     STATE_FILE, TOKEN_FILE,
@@ -88,12 +88,12 @@ pub trait Repository {
     fn pieces(&self, folder: &str, time: RetryTime) -> Result<PieceSizes, BackupFault>;
 
     /// Opens a piece that was listed with the length `bytes`. Fails with `NotFound` if it is gone.
-    fn open_piece(
-        &self,
-        folder: &str,
-        name: PieceName,
-        bytes: u64,
-    ) -> io::Result<Box<dyn io::Read + Send>>;
+    fn open_piece(&self, folder: &str, name: PieceName, bytes: u64) -> io::Result<PieceFile>;
+
+    /// Opens the first of the listed `pieces`, and as many of the next as it can fetch at the same time.
+    fn open_batch(&self, folder: &str, pieces: &[(PieceName, u64)]) -> Vec<io::Result<PieceFile>> {
+        pieces.iter().take(1).map(|(name, bytes)| self.open_piece(folder, *name, *bytes)).collect()
+    }
 
     /// Checks that the other files can be read, and the state file's length. Only a restore checks their content.
     fn check_files(&self, folder: &str, manifest: &BackupManifest) -> Result<(), BackupFault>;
@@ -180,12 +180,7 @@ impl Repository for LocalRepository<'_> {
         })
     }
 
-    fn open_piece(
-        &self,
-        folder: &str,
-        name: PieceName,
-        _: u64,
-    ) -> io::Result<Box<dyn io::Read + Send>> {
+    fn open_piece(&self, folder: &str, name: PieceName, _: u64) -> io::Result<PieceFile> {
         Ok(Box::new(File::open(self.0.join(folder).join(name.to_string()))?))
     }
 

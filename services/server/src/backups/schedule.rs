@@ -6,6 +6,7 @@
 //! during a change of a space finds the old list there when it returns.
 
 mod archiving;
+mod unrelated;
 
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
@@ -26,7 +27,7 @@ use tombolo_storage::{lower_thread_priority, with_causes};
 use super::archiver::Archiver;
 use super::background::detached;
 use super::client::StopSignal;
-use super::series::{BackupKind, BackupSeries, ExtraRetention, ScheduledBackup};
+use super::series::{BackupKind, BackupSeries, ExtraRetention, ScheduledBackup, sort_by_age};
 use super::{BackupFault, Bucket, LocalRepository, Repository as _, RetryTime};
 
 /// The pause after a failure. It doubles with each further one.
@@ -110,7 +111,7 @@ impl Schedule {
                 Ok(regular_at_ms) => {
                     retry = FIRST_RETRY;
                     time_left(regular_at_ms, self.settings.interval, region.data().clock_ms())
-                        .min(PAUSE_MAX)
+                        .min(unrelated::pause_max(region))
                 }
                 Err(error) if error.downcast_ref().is_some_and(RegionBackupError::is_transient) => {
                     FIRST_RETRY
@@ -156,6 +157,7 @@ impl Schedule {
             schedule.finish(&finished, stop)
         };
         let is_new = self.in_background(finish).await?;
+        self.report_unrelated(region, stop_reading.clone()).await;
         if is_new {
             match kind {
                 BackupKind::Regular => tracing::info!(folder, "scheduled backup finished"),
@@ -181,6 +183,7 @@ impl Schedule {
     async fn ensure_written(&self, region: &Region) -> anyhow::Result<(WrittenBackup, u64)> {
         let mut backups = self.in_background(Self::sweep).await?;
         backups.retain(|backup| backup.is_readable);
+        sort_by_age(&mut backups, region.data().clock_ms());
         self.check_archives(region, &backups).await?;
         let now_ms = region.data().clock_ms();
         backups.retain(|backup| backup.taken_at_ms <= now_ms);

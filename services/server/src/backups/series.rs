@@ -4,11 +4,14 @@
 //! in `.extra-` and the milliseconds, because several may fall into one second.
 //!
 //! Only folders with such a name are ever removed. Names of clusters and regions have no dots, so series can
-//! share a repository with each other and with manual backups.
+//! share a repository with each other and with manual backups. A backup displaces only those of its own
+//! [history](Lineage).
 
-use tombolo_storage::backup::scheduled_prefix;
+use anyhow::Context as _;
+use tombolo_storage::backup::{Lineage, is_in_future, scheduled_prefix};
 use tombolo_storage::with_causes;
 
+use super::relation::{Relation, relations};
 use super::{BackupFault, Repository, RetryTime};
 
 /// The form of the time in a name, with zeros for digits.
@@ -17,7 +20,7 @@ const TIME: &str = "00000000T000000Z";
 const EXTRA_TIME: &str = "00000000T000000Z.extra-000";
 
 /// The cause of a scheduled backup.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum BackupKind {
     /// The interval has passed.
     Regular,
@@ -42,13 +45,19 @@ pub(super) struct BackupSeries {
 }
 
 /// A backup of a series, with a valid manifest.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ScheduledBackup {
     pub(super) taken_at_ms: u64,
     pub(super) folder: String,
     pub(super) kind: BackupKind,
     /// False if one of its other files is missing, cut, archived or forbidden.
     pub(super) is_readable: bool,
+    lineage: Lineage,
+}
+
+/// Puts the oldest backup first. One that is dated after `now_ms` counts as older than all others.
+pub(super) fn sort_by_age(backups: &mut [ScheduledBackup], now_ms: u64) {
+    backups.sort_by_key(|backup| (!is_in_future(backup.taken_at_ms, now_ms), backup.taken_at_ms));
 }
 
 /// The parts of a scheduled backup's name. They tell something about a backup whose manifest cannot be read.
@@ -108,7 +117,7 @@ impl BackupSeries {
             .map(|name| name.kind)
     }
 
-    /// Removes the interrupted backups, and returns those with a valid manifest, oldest first. None may be running.
+    /// Removes the interrupted backups, and returns those with a valid manifest. None may be running.
     pub(super) fn sweep(
         &self,
         repository: &dyn Repository,
@@ -134,7 +143,14 @@ impl BackupSeries {
                         }
                     }
                     let taken_at_ms = manifest.taken_at_ms;
-                    backups.push(ScheduledBackup { taken_at_ms, folder, kind, is_readable });
+                    let lineage = manifest.lineage();
+                    backups.push(ScheduledBackup {
+                        taken_at_ms,
+                        folder,
+                        kind,
+                        is_readable,
+                        lineage,
+                    });
                 }
                 Err(BackupFault::Unfinished) => unfinished.push(folder),
                 // It stays, because it may be archived on purpose, or a newer release may have written it.
@@ -150,7 +166,6 @@ impl BackupSeries {
                 remove(repository, &folder);
             }
         }
-        backups.sort_unstable();
         Ok(backups)
     }
 
@@ -162,10 +177,14 @@ impl BackupSeries {
         spared: &[String],
     ) -> anyhow::Result<()> {
         let mut backups = self.sweep(repository)?;
-        anyhow::ensure!(
-            backups.iter().any(|backup| backup.folder == current && backup.is_readable),
-            "the backup {current} has disappeared or cannot be read"
-        );
+        let newest = backups.iter().find(|backup| backup.folder == current && backup.is_readable);
+        let ScheduledBackup { taken_at_ms, lineage, .. } = newest
+            .with_context(|| format!("the backup {current} has disappeared or cannot be read"))?
+            .clone();
+        let folders = backups.iter().map(|backup| backup.folder.clone());
+        let relations = relations(repository, folders, &lineage)?;
+        backups.retain(|backup| relations.get(&backup.folder) == Some(&Relation::Related));
+        sort_by_age(&mut backups, taken_at_ms);
         // It is the newest, even if the clock has stepped back.
         backups.sort_by_key(|backup| backup.folder == current);
         for folder in self.surplus(&backups) {
@@ -174,6 +193,20 @@ impl BackupSeries {
             }
         }
         Ok(())
+    }
+
+    /// Returns the folders of the backups that belong to another history than `own`, oldest first.
+    pub(super) fn unrelated(
+        &self,
+        repository: &dyn Repository,
+        own: &Lineage,
+    ) -> anyhow::Result<Vec<String>> {
+        let folders = repository.folders(RetryTime::Brief)?.into_iter();
+        let relations =
+            relations(repository, folders.filter(|it| self.kind_of(it).is_some()), own)?;
+        // A new cluster's first backup may be empty.
+        let rest = relations.into_iter().skip_while(|(_, relation)| *relation == Relation::Empty);
+        Ok(rest.filter(|(_, it)| *it != Relation::Related).map(|(folder, _)| folder).collect())
     }
 
     /// Returns the backups that have `keep` newer regular ones, and the superseded extra ones. An unreadable backup
@@ -212,6 +245,8 @@ fn remove(repository: &dyn Repository, folder: &str) {
 
 #[cfg(test)]
 mod tests {
+    use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
+
     use super::*;
 
     fn series(cluster: &str, region: &str) -> BackupSeries {
@@ -219,14 +254,19 @@ mod tests {
     }
 
     /// The names give the kinds, and tell which backups are bad.
-    fn surplus(extras: ExtraRetention, names: &[&str]) -> Vec<String> {
-        let backup = |name: &&str| ScheduledBackup {
-            taken_at_ms: 0,
-            folder: (*name).to_owned(),
+    fn backup(name: &str, day: u64) -> ScheduledBackup {
+        let author = ReplicaId::new(RegionId::new("us").unwrap(), Incarnation(1));
+        ScheduledBackup {
+            taken_at_ms: day * 86_400_000,
+            folder: name.to_owned(),
             kind: if name.contains("extra") { BackupKind::Extra } else { BackupKind::Regular },
             is_readable: !name.contains("bad"),
-        };
-        let backups: Vec<_> = names.iter().map(backup).collect();
+            lineage: Lineage::new(author, &VersionVector::new()),
+        }
+    }
+
+    fn surplus(extras: ExtraRetention, names: &[&str]) -> Vec<String> {
+        let backups: Vec<_> = names.iter().map(|name| backup(name, 0)).collect();
         let series = BackupSeries { extras, ..series("shop", "us") };
         series.surplus(&backups).into_iter().map(str::to_owned).collect()
     }
@@ -243,6 +283,14 @@ mod tests {
         let superseded = ["extra 6", "extra 4", "extra 2", "1"];
         assert_eq!(surplus(ExtraRetention::UntilSuperseded, &names), superseded);
         assert_eq!(surplus(ExtraRetention::LikeRegular, &names), ["extra 2", "1"]);
+    }
+
+    #[test]
+    fn a_backup_from_the_future_is_the_oldest() {
+        let mut backups = [backup("second", 2), backup("future", 900), backup("first", 1)];
+        let now_ms = backups[0].taken_at_ms;
+        sort_by_age(&mut backups, now_ms);
+        assert_eq!(backups.map(|backup| backup.folder), ["future", "first", "second"]);
     }
 
     #[test]

@@ -40,9 +40,9 @@ pub(crate) struct BackupsArgs {
 /// A backup holds one space. With --all, the command restores `default` and each other space of the region. It
 /// checks all their backups first, and can be repeated after a failure.
 ///
-/// With --until, it replays the changes that `backup.archive_interval_s` has archived, up to that time.
+/// --latest replays all changes that `backup.archive_interval_s` has archived, and --until those up to a time.
 ///
-/// Exits with 3 if there is no such backup or table, or if no backup covers the time. Exits with 4 if the target is not empty, the backup is
+/// Exits with 2 if the folder has backups of several owners or histories. Exits with 3 if there is no such backup or table, or if no backup covers the time. Exits with 4 if the target is not empty, the backup is
 /// another region's, its folder has a newer list of spaces with other regions, or the new table
 /// exists. It also exits with 4 after a restore that left data out, and names
 /// that data.
@@ -53,8 +53,9 @@ pub(crate) struct Restore {
     /// The backup: a directory on this machine, or `s3://BUCKET/PREFIX/NAME`.
     #[arg(long, value_name = "DIR|URL")]
     pub(crate) from: PathBuf,
-    /// Take the newest of the backups in the folder --from. If that cannot be read, the command restores an
-    /// older one, and exits with 4.
+    /// Take the newest of the backups in the folder --from, or the one that it names, and replay its archive. With
+    /// --table, take the backup without its archive. If the folder has writes that the result lacks, the command
+    /// names them, and exits with 4.
     #[arg(long)]
     pub(crate) latest: bool,
     /// Restore the data as it was at this time, such as 2027-03-01T14:02:59Z, from the newest backup whose archive
@@ -98,5 +99,10 @@ impl Restore {
     /// Returns true if --from may be a folder of backups.
     pub(crate) fn searches(&self) -> bool {
         self.latest || self.until.is_some()
+    }
+
+    /// Returns true if the restore includes a backup's archive.
+    pub(crate) fn replays(&self) -> bool {
+        self.until.is_some() || self.latest && self.table.is_none()
     }
 }

@@ -10,6 +10,8 @@ mod history;
 mod latest;
 mod listing;
 mod placement;
+mod replay;
+mod search;
 mod source;
 mod spaces;
 mod table;
@@ -37,7 +39,10 @@ pub(super) fn restore(cx: &mut CommandContext<'_>, arguments: &Restore) -> Resul
         let detail = "the settings decide where a space is stored; pass --config instead of --to";
         return Err(CliError::Usage { detail: detail.to_owned() });
     }
-    let region = load_settings(arguments.config.as_deref())?;
+    let mut region = load_settings(arguments.config.as_deref())?;
+    if let Some(region) = &mut region {
+        tombolo_server::fit_command_memory(region);
+    }
     let settings = match region.clone() {
         Some(settings) if arguments.all => return all::restore(cx, arguments, &settings),
         Some(settings) if arguments.table.is_some() => Some(section_settings(settings, space)),
@@ -48,7 +53,7 @@ pub(super) fn restore(cx: &mut CommandContext<'_>, arguments: &Restore) -> Resul
     let new_name = arguments.new_name.as_ref();
     let target = new_name.map(|name| TargetTable::check(cx, name, arguments)).transpose()?;
     let from = spaces::folder(&arguments.from, space.filter(|_| arguments.searches()));
-    let running = &latest::RunningCluster::ask(cx, arguments)?;
+    let running = &search::RunningCluster::ask(cx, arguments)?;
     let wanted = Wanted { from: &from, settings, space, cluster: None, running };
     let backup = choice::choose(arguments, wanted)?;
     if let Some((target, table)) = target.zip(arguments.table.as_ref()) {
@@ -65,7 +70,7 @@ pub(super) fn restore(cx: &mut CommandContext<'_>, arguments: &Restore) -> Resul
         }
         restored.print(cx)?;
     }
-    backup.shortfall.map_or(Ok(()), Err)
+    backup.shortfall().map_or(Ok(()), Err)
 }
 
 fn load_settings(file: Option<&Path>) -> Result<Option<Settings>, CliError> {

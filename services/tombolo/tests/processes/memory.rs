@@ -3,6 +3,7 @@
 mod crowd;
 mod largest;
 mod many_items;
+mod replay;
 mod request;
 
 use std::path::Path;

@@ -9,7 +9,7 @@ use tombolo_causality::{Dot, Incarnation, RegionId, VersionVector};
 use tombolo_protocol::{JournalFrame, JournalRecord, decode_change};
 use tombolo_resolvers::VisibleItem;
 use tombolo_storage::backup::archive::{
-    ArchivedBackup, PieceName, PieceReader, PieceSource as _, Replayed, TimeRestore,
+    ArchiveReplay, ArchivedBackup, PieceName, PieceReader, PieceSource as _, Replayed,
 };
 use tombolo_storage::backup::{RestoreOptions, restore_disk};
 use tombolo_storage::disk::Disk;
@@ -112,6 +112,23 @@ impl World {
             let time_ms = edge_ms + random.below(5) - 2;
             self.check_restore(archives, *region, backups, time_ms)?;
         }
+        let (region, backups) = &all[self.env.random.index(all.len())];
+        self.check_latest(*region, &backups[backups.len() - 1..])
+    }
+
+    /// Checks that a replay without a time gives exactly the changes that the region had at its last piece.
+    fn check_latest(
+        &mut self,
+        region: RegionIndex,
+        newest: &[Listed<'_>],
+    ) -> Result<(), Violation> {
+        let (replayed, _) = self.restore_until(newest, None)?;
+        let vector = replayed.manifest.vector;
+        let expected = newest[0].end;
+        if vector != *expected {
+            let name = self.regions[region].name;
+            return broken(format!("the latest of {name} has {vector:?}, expected {expected:?}"));
+        }
         Ok(())
     }
 
@@ -139,7 +156,7 @@ impl World {
         backups: &[Listed<'_>],
         time_ms: u64,
     ) -> Result<(), Violation> {
-        let (replayed, store) = self.restore_until(backups, time_ms)?;
+        let (replayed, store) = self.restore_until(backups, Some(time_ms))?;
         let view = store.overlay.views().load_full();
         let mut vector = VersionVector::clone(view.vector());
         if self.env.plan.mutant == Some(Mutant::CutByStamp) {
@@ -186,7 +203,7 @@ impl World {
     fn restore_until(
         &mut self,
         backups: &[Listed<'_>],
-        until_ms: u64,
+        until_ms: Option<u64>,
     ) -> Result<(Replayed, Store), Violation> {
         let [scratch, result, restored] =
             [(); 3].map(|()| -> Arc<dyn Disk> { Arc::new(SimulatedDisk::new(0)) });
@@ -198,7 +215,7 @@ impl World {
             store: store_options(&mut self.env),
         };
         let later = backups[1..].iter().map(Listed::archived).collect();
-        let restore = TimeRestore { base: backups[0].archived(), later, until_ms };
+        let restore = ArchiveReplay { base: backups[0].archived(), later, until_ms };
         let replayed = restore.run(&*backups[0].folder.disk, &scratch, &*result, &options.store);
         let replayed = replayed.map_err(|error| failed(&error))?;
         restore_disk(&*result, &restored, &options).map_err(|error| failed(&error))?;

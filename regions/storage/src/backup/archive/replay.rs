@@ -1,14 +1,14 @@
-//! A restore to a time turns a backup and its archive into an ordinary backup of that time.
+//! A replay turns a backup and its archive into an ordinary backup of a later time.
 //!
 //! ```text
 //!   copy of the state ─▶ pieces closed by then, whole ─▶ changes of later pieces that belong to it ─▶ new backup
 //! ```
 //!
 //! The first pieces are replayed as the journal is after a crash. A [`RestorePoint`] picks from the others.
-//! Every kind of restore can then use the result.
+//! A replay to the end of the archive has no others. Every kind of restore can then use the result.
 
 use std::collections::BTreeMap;
-use std::io::{self, Read};
+use std::io;
 use std::sync::Arc;
 
 use tombolo_causality::RegionId;
@@ -16,8 +16,8 @@ use tombolo_protocol::{ChangeDecoder, JournalFrame, JournalFrameBuilder, Journal
 use tombolo_replication::Streams;
 use tombolo_replication::restore_point::RestorePoint;
 
-use super::PieceName;
-use super::piece::{FileCursor, PieceHash, PieceHeader, PieceReader, corrupt};
+use super::piece::{PieceHash, PieceReader, corrupt};
+use super::{ArchivedBackup, PieceFile, PieceName, PieceSource};
 use crate::backup::restoring::copy_state;
 use crate::backup::{BackupManifest, BackupWriteError, RestoreError, STATE_FILE, back_up};
 use crate::disk::Disk;
@@ -25,62 +25,10 @@ use crate::log::malformed;
 use crate::store::DetachedState;
 use crate::{StorageError, StoreOptions, View};
 
-/// The pieces in the folder of one backup. All calls block.
-///
-/// A running region replaces an empty last piece, so a source for its folder must have read that one already.
-pub trait PieceSource {
-    /// Opens one. Fails with `NotFound` if it is missing.
-    fn open_piece(&self, name: PieceName) -> io::Result<Box<dyn Read + Send>>;
+/// The silence of a member that is no sign of an outage.
+const IN_FLIGHT_MS: u64 = 10_000;
 
-    /// Opens one of which only the header is read. That is no progress of a replay.
-    fn open_header(&self, name: PieceName) -> io::Result<Box<dyn Read + Send>> {
-        self.open_piece(name)
-    }
-}
-
-impl PieceSource for Arc<dyn Disk> {
-    fn open_piece(&self, name: PieceName) -> io::Result<Box<dyn Read + Send>> {
-        Ok(Box::new(FileCursor::new(self.open(&name.to_string())?)))
-    }
-}
-
-/// A backup with its archive.
-pub struct ArchivedBackup<'a> {
-    /// Its manifest.
-    pub manifest: BackupManifest,
-    /// The [chain](PieceName::chain) of its pieces.
-    pub pieces: Vec<PieceName>,
-    /// Its folder.
-    pub source: &'a dyn PieceSource,
-}
-
-impl core::fmt::Debug for ArchivedBackup<'_> {
-    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        f.debug_struct("ArchivedBackup").field("manifest", &self.manifest).finish_non_exhaustive()
-    }
-}
-
-impl BackupManifest {
-    /// Returns the latest time that this backup restores with the [chain](PieceName::chain) `pieces`, in ms since 1970.
-    pub fn until_ms(&self, pieces: &[PieceName]) -> u64 {
-        pieces.last().map_or(0, |last| last.closed_ms).max(self.taken_at_ms)
-    }
-}
-
-impl ArchivedBackup<'_> {
-    /// Returns the other members that the archive has known, each with a time before which it has all their writes.
-    pub fn heard_ms(&self) -> Result<BTreeMap<RegionId, u64>, ReplayError> {
-        Ok(self.last_header()?.map(|header| header.end.heard).unwrap_or_default())
-    }
-
-    fn last_header(&self) -> Result<Option<PieceHeader>, ReplayError> {
-        let Some(&name) = self.pieces.last() else { return Ok(None) };
-        let reader = self.source.open_header(name).and_then(|file| PieceReader::open(file, name));
-        Ok(Some(reader.map_err(|error| unreadable(name, error))?.header().clone()))
-    }
-}
-
-/// A failure of a restore to a time.
+/// A failure of a replay.
 #[derive(Debug, thiserror::Error)]
 pub enum ReplayError {
     /// The backup's state file is unreadable or corrupt, or cannot be copied.
@@ -106,10 +54,10 @@ fn unreadable(name: PieceName, source: io::Error) -> ReplayError {
     ReplayError::Piece { name, source }
 }
 
-/// The result of a restore to a time.
+/// The result of a replay.
 #[derive(Debug)]
 pub struct Replayed {
-    /// The manifest of the new backup. It counts as taken at that time.
+    /// The manifest of the new backup. It counts as taken at the time that the replay has reached.
     pub manifest: BackupManifest,
     /// The number of changes that the archive has added.
     pub changes: u64,
@@ -119,22 +67,25 @@ pub struct Replayed {
     pub unheard: BTreeMap<RegionId, u64>,
 }
 
-/// A restore to a time.
+/// The replay of an archive, to its end or to a time.
 #[derive(Debug)]
-pub struct TimeRestore<'a> {
-    /// A backup whose range has that time.
+pub struct ArchiveReplay<'a> {
+    /// The backup to begin with. Its range must have the time.
     pub base: ArchivedBackup<'a>,
-    /// The later backups of its region, oldest first. Their archives may hold changes that have arrived late.
+    /// The later backups of its region, oldest first. Their archives may hold changes that have arrived after the time.
     pub later: Vec<ArchivedBackup<'a>>,
-    /// The time, in ms since 1970.
-    pub until_ms: u64,
+    /// The time, in ms since 1970. Without one, all pieces of the base are replayed whole, and no clock matters.
+    pub until_ms: Option<u64>,
 }
 
-impl TimeRestore<'_> {
+impl ArchiveReplay<'_> {
     /// Returns the pieces that [`Self::run`] reads to their end, each with the index of its backup. The base has 0.
     pub fn pieces(&self) -> impl Iterator<Item = (usize, PieceName)> {
         let whole = self.whole_pieces().iter().map(|name| (0, *name));
-        whole.chain(self.late_pieces().map(|(index, _, name)| (index, name)))
+        let late = self.late_pieces().enumerate();
+        whole.chain(
+            late.flat_map(|(index, (_, names))| names.into_iter().map(move |it| (index, it))),
+        )
     }
 
     fn backups(&self) -> impl Iterator<Item = &ArchivedBackup<'_>> {
@@ -143,16 +94,21 @@ impl TimeRestore<'_> {
 
     /// A clock may step back, so a piece counts as closed in time only if all before it were.
     fn whole_pieces(&self) -> &[PieceName] {
-        let is_whole = |name: &&PieceName| name.closed_ms <= self.until_ms && !name.is_empty();
+        let is_whole = |name: &&PieceName| {
+            self.until_ms.is_none_or(|until_ms| name.closed_ms <= until_ms) && !name.is_empty()
+        };
         &self.base.pieces[..self.base.pieces.iter().take_while(is_whole).count()]
     }
 
-    fn late_pieces(&self) -> impl Iterator<Item = (usize, &dyn PieceSource, PieceName)> {
-        let all = self.backups().enumerate().flat_map(|(index, backup)| {
-            backup.pieces.iter().map(move |name| (index, backup.source, *name))
-        });
-        let is_early = |name: PieceName| name.earliest_ms.is_some_and(|ms| ms <= self.until_ms);
-        all.skip(self.whole_pieces().len()).filter(move |(_, _, name)| is_early(*name))
+    /// Returns the other pieces of each backup that may have changes from before the time.
+    fn late_pieces(&self) -> impl Iterator<Item = (&dyn PieceSource, Vec<PieceName>)> {
+        let is_early = |name: &PieceName| {
+            name.earliest_ms.zip(self.until_ms).is_some_and(|(ms, until_ms)| ms <= until_ms)
+        };
+        self.backups().enumerate().map(move |(index, backup)| {
+            let whole = if index == 0 { self.whole_pieces().len() } else { 0 };
+            (backup.source, backup.pieces[whole..].iter().copied().filter(is_early).collect())
+        })
     }
 
     /// Writes the new backup into the empty directory `to`, without tokens. `from` has the base's state file, and the
@@ -164,28 +120,32 @@ impl TimeRestore<'_> {
         to: &dyn Disk,
         options: &StoreOptions,
     ) -> Result<Replayed, ReplayError> {
-        let heard = self.heard()?;
         let base = &self.base.manifest;
+        let until_ms = self.until_ms.unwrap_or_else(|| base.until_ms(&self.base.pieces));
+        let heard = self.heard(until_ms)?;
         copy_state(&from.open(STATE_FILE).map_err(RestoreError::Unreadable)?, base, &**scratch)?;
         let mut state = DetachedState::open(scratch, options)?;
         self.replay_whole_pieces(&mut state)?;
-        let mut point = RestorePoint::new(self.until_ms, state.view().position().streams.clone());
-        for (_, source, name) in self.late_pieces() {
-            let mut reader = open(source, name)?;
-            replay_piece(&mut state, name, &mut reader, |frame| pick_changes(&frame, &mut point))?;
+        let mut point = RestorePoint::new(until_ms, state.view().position().streams.clone());
+        for (source, names) in self.late_pieces() {
+            for (&name, file) in names.iter().zip(source.open_pieces(&names)) {
+                let mut reader = open(name, file)?;
+                replay_piece(&mut state, name, &mut reader, |it| pick_changes(&it, &mut point))?;
+            }
         }
         let view = state.view();
-        let manifest = back_up(&view, to, (&base.cluster, base.author, self.until_ms), &|| true)?;
+        let manifest = back_up(&view, to, (&base.cluster, base.author, until_ms), &|| true)?;
         let added = manifest.vector.iter().map(|(replica, seq)| seq - base.vector.get(&replica));
         let changes = added.sum();
-        let unheard = self.unheard(heard, &view);
+        let unheard = self.unheard(heard, &view, until_ms);
         Ok(Replayed { manifest, changes, without_cause: point.without_cause(), unheard })
     }
 
     fn replay_whole_pieces(&self, state: &mut DetachedState) -> Result<(), ReplayError> {
         let mut hash = PieceHash::of_backup(state.view().position()).map_err(StorageError::Disk)?;
-        for &name in self.whole_pieces() {
-            let mut reader = open(self.base.source, name)?;
+        let names = self.whole_pieces();
+        for (&name, file) in names.iter().zip(self.base.source.open_pieces(names)) {
+            let mut reader = open(name, file)?;
             if reader.header().previous != hash {
                 return Err(unreadable(name, corrupt("it does not continue the backup")));
             }
@@ -199,17 +159,17 @@ impl TimeRestore<'_> {
     }
 
     /// Returns the time up to which the archives have each member's writes. After a gap, later backups prove nothing.
-    fn heard(&self) -> Result<BTreeMap<RegionId, u64>, ReplayError> {
+    fn heard(&self, until_ms: u64) -> Result<BTreeMap<RegionId, u64>, ReplayError> {
         let mut heard = BTreeMap::new();
         let mut archived = self.base.manifest.vector.clone();
         for backup in self.backups() {
-            let is_enough = !heard.is_empty() && heard.values().all(|ms| *ms >= self.until_ms);
+            let is_enough = !heard.is_empty() && heard.values().all(|ms| *ms >= until_ms);
             if is_enough || !archived.descends(&backup.manifest.vector) {
                 break;
             }
-            let Some(PieceHeader { end, .. }) = backup.last_header()? else { continue };
-            archived.join(&end.position.streams.vector());
-            for (member, heard_ms) in end.heard {
+            let end = backup.last_state()?;
+            archived.join(&end.vector);
+            for (member, heard_ms) in end.heard_ms {
                 let known_ms = heard.entry(member).or_default();
                 *known_ms = heard_ms.max(*known_ms);
             }
@@ -217,20 +177,27 @@ impl TimeRestore<'_> {
         Ok(heard)
     }
 
-    fn unheard(&self, mut heard: BTreeMap<RegionId, u64>, view: &View) -> BTreeMap<RegionId, u64> {
+    fn unheard(
+        &self,
+        mut heard: BTreeMap<RegionId, u64>,
+        view: &View,
+        until_ms: u64,
+    ) -> BTreeMap<RegionId, u64> {
         let members = view.catalog().members();
+        // At the end of an archive, each member's latest writes are still on their way.
+        let allowed_ms = if self.until_ms.is_some() { 0 } else { IN_FLIGHT_MS };
         heard.retain(|member, heard_ms| {
-            *heard_ms < self.until_ms && members.is_none_or(|members| members.contains(*member))
+            *heard_ms < until_ms.saturating_sub(allowed_ms)
+                && members.is_none_or(|members| members.contains(*member))
         });
         heard
     }
 }
 
-type OpenPiece = PieceReader<Box<dyn Read + Send>>;
+type OpenPiece = PieceReader<PieceFile>;
 
-fn open(source: &dyn PieceSource, name: PieceName) -> Result<OpenPiece, ReplayError> {
-    let reader = source.open_piece(name).and_then(|file| PieceReader::open(file, name));
-    reader.map_err(|error| unreadable(name, error))
+fn open(name: PieceName, file: io::Result<PieceFile>) -> Result<OpenPiece, ReplayError> {
+    file.and_then(|file| PieceReader::open(file, name)).map_err(|error| unreadable(name, error))
 }
 
 /// Applies what `select` keeps of each frame.

@@ -106,7 +106,7 @@ fn options() -> StoreOptions {
     store_options(journal, SEALS_EACH_GROUP)
 }
 
-fn run(restore: &TimeRestore<'_>, base: &Folder) -> Result<(Replayed, Folder), ReplayError> {
+fn run(restore: &ArchiveReplay<'_>, base: &Folder) -> Result<(Replayed, Folder), ReplayError> {
     let scratch = Folder::new();
     let result = Folder::new();
     Ok((restore.run(&*base.disk, &scratch.disk, &*result.disk, &options())?, result))
@@ -114,7 +114,7 @@ fn run(restore: &TimeRestore<'_>, base: &Folder) -> Result<(Replayed, Folder), R
 
 fn restore(backups: &[&Folder], until_ms: u64) -> Result<(Replayed, Folder), ReplayError> {
     let later = backups[1..].iter().map(|folder| folder.archived()).collect();
-    run(&TimeRestore { base: backups[0].archived(), later, until_ms }, backups[0])
+    run(&ArchiveReplay { base: backups[0].archived(), later, until_ms: Some(until_ms) }, backups[0])
 }
 
 fn digest_at(folder: &Folder, until_ms: u64) -> Digest {
@@ -154,6 +154,20 @@ fn an_archive_restores_the_state_of_each_millisecond() {
     for (time_ms, digest) in digests {
         assert_eq!(digest_at(&folder, time_ms), digest, "at {time_ms}");
     }
+}
+
+#[test]
+fn a_replay_without_a_time_takes_every_piece_whatever_its_clock() {
+    let mut region = Region::new();
+    let folder = region.back_up(100);
+    region.put(900_000, "ahead", 1);
+    region.archive(&folder, 900_010);
+    region.put(120, "corrected", 2);
+    region.archive(&folder, 130);
+    let replay = ArchiveReplay { base: folder.archived(), later: Vec::new(), until_ms: None };
+    let (replayed, _) = run(&replay, &folder).unwrap();
+    assert_eq!((replayed.manifest.digest, replayed.changes), (region.digest(), 2));
+    assert_eq!(replayed.manifest.vector, folder.archived().last_state().unwrap().vector);
 }
 
 #[test]

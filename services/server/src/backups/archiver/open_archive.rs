@@ -11,11 +11,12 @@ use std::{fs, io};
 use anyhow::Context as _;
 use tombolo_region::Region;
 use tombolo_storage::backup::archive::{Archive, ArchiveError, ArchiveGap, PieceName};
+use tombolo_storage::backup::{MANIFEST_FILE, STATE_FILE};
 use tombolo_storage::disk::{Disk, DiskOpenError, RealDisk};
 use tombolo_storage::journal::JournalPosition;
 
 use super::upload::UploadedPieces;
-use super::{lock, range};
+use super::{PIECES_PER_LISTING, lock, range};
 use crate::backups::pieces::list_directory;
 
 /// The time for which the last holder of the lease may keep the folder locked. A frozen one never releases it.
@@ -36,8 +37,10 @@ pub(super) struct OpenArchive {
 struct FolderWriter {
     /// Holds the folder's lock.
     disk: Arc<dyn Disk>,
-    /// It is `None` after a failure, and is then read from the folder again.
+    /// It is `None` after a failure or when a listing is due, and is then read from the folder again.
     archive: Option<Archive>,
+    /// The number of pieces that it has added.
+    added: u32,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -61,6 +64,8 @@ pub(super) struct ArchiveProgress {
     pub(super) opened_ms: u64,
     /// True once its backup is complete, also in the bucket.
     pub(super) is_finished: bool,
+    /// True if its backup has gone from the bucket, or without a bucket from the directory. It restores nothing then.
+    pub(super) is_lost: bool,
     /// The durable pieces. Each has its number as its index.
     pub(super) pieces: Vec<PieceName>,
     pub(super) bytes: u64,
@@ -123,7 +128,7 @@ impl OpenArchive {
             progress.phase = ArchivePhase::Running;
             progress.taken_at_ms = archive.last().closed_ms;
             progress.add(&archive, 0);
-            *writer = Some(FolderWriter { disk, archive: Some(archive) });
+            *writer = Some(FolderWriter { disk, archive: Some(archive), added: 0 });
         }
     }
 
@@ -151,12 +156,15 @@ impl OpenArchive {
         writer: &mut Option<FolderWriter>,
         region: &Region,
     ) -> Result<(), ArchiveError> {
-        if !self.path.try_exists()? {
-            self.progress().end(Some("the backup's folder has disappeared".to_owned()));
+        if let Some(missing) = self.missing_part()? {
+            let mut progress = self.progress();
+            progress.is_lost = progress.uploaded_ms.is_none();
+            progress.end(Some(format!("the backup's {missing} has disappeared")));
             return Ok(());
         }
         if writer.is_none() {
-            *writer = self.lock_folder()?.map(|disk| FolderWriter { disk, archive: None });
+            *writer =
+                self.lock_folder()?.map(|disk| FolderWriter { disk, archive: None, added: 0 });
         }
         let Some(writer) = writer else { return Ok(()) };
         if writer.archive.is_none() {
@@ -171,8 +179,23 @@ impl OpenArchive {
         let bytes =
             if name.is_empty() { 0 } else { fs::metadata(self.path.join(name.to_string()))?.len() };
         self.progress().add(&archive, bytes);
-        writer.archive = Some(archive);
+        writer.added += 1;
+        writer.archive = Some(archive).filter(|_| !writer.added.is_multiple_of(PIECES_PER_LISTING));
         Ok(())
+    }
+
+    /// Names the part of the local backup that is gone, if there is one.
+    fn missing_part(&self) -> io::Result<Option<&'static str>> {
+        if !self.path.try_exists()? {
+            return Ok(Some("folder"));
+        }
+        let is_finished = self.progress().is_finished;
+        for file in [MANIFEST_FILE, STATE_FILE] {
+            if is_finished && !self.path.join(file).try_exists()? {
+                return Ok(Some(file));
+            }
+        }
+        Ok(None)
     }
 
     /// Returns `None` while another process has the lock.
@@ -191,18 +214,20 @@ impl OpenArchive {
 
     /// Returns `None` for a backup that was taken while the archive was off.
     fn resume(&self, disk: &Arc<dyn Disk>) -> Result<Option<Archive>, ArchiveError> {
-        let archive = Archive::resume(Arc::clone(disk))?;
+        let archive = Archive::resume(Arc::clone(disk));
         let found = list_directory(&self.path)?;
         let mut progress = self.progress();
+        let had_pieces = !(found.is_empty() && progress.pieces.is_empty());
+        // A damaged archive counts up to its first missing piece.
+        if progress.is_live() {
+            progress.pieces = range::chain(&found);
+            progress.bytes = range::bytes(&found);
+        }
+        let archive = archive?;
         match &archive {
-            Some(archive) if progress.is_live() => {
-                progress.pieces = range::chain(&found);
-                progress.bytes = range::bytes(&found);
-                progress.journal_end = Some(archive.journal_end());
-            }
-            Some(_) => {}
-            None if found.is_empty() && progress.pieces.is_empty() => progress.end(None),
-            None => return Err(ArchiveGap::Damaged.into()),
+            Some(archive) => progress.journal_end = Some(archive.journal_end()),
+            None if had_pieces => return Err(ArchiveGap::Damaged.into()),
+            None => progress.end(None),
         }
         Ok(archive)
     }

@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 
 use tombolo_storage::backup::archive::PieceName;
+use tombolo_storage::backup::is_in_future;
 
 use crate::backups::pieces::PieceSizes;
 
@@ -25,9 +26,13 @@ pub(super) struct BackupRange {
     pub(super) bytes: u64,
 }
 
-/// Returns the latest range without a gap.
-pub(super) fn latest(ranges: impl Iterator<Item = BackupRange>) -> Option<RangeInclusive<u64>> {
+/// Returns the latest range without a gap. A backup that ends in the future has wrong times, and does not count.
+pub(super) fn latest(
+    ranges: impl Iterator<Item = BackupRange>,
+    now_ms: u64,
+) -> Option<RangeInclusive<u64>> {
     let mut ranges: Vec<_> = ranges.map(|it| it.from_ms..=it.until_ms.max(it.from_ms)).collect();
+    ranges.retain(|range| !is_in_future(*range.end(), now_ms));
     ranges.sort_unstable_by_key(|range| *range.start());
     ranges.into_iter().reduce(|earlier, later| {
         if later.start() <= earlier.end() {
@@ -57,7 +62,7 @@ mod tests {
     }
 
     fn joined(times: &[(u64, u64)]) -> Option<RangeInclusive<u64>> {
-        latest(ranges(times).into_iter())
+        latest(ranges(times).into_iter(), 100)
     }
 
     #[test]
@@ -75,5 +80,11 @@ mod tests {
         assert_eq!(joined(&[(5, 0)]), Some(5..=5));
         assert_eq!(joined(&[(20, 25), (1, 9), (10, 20)]), Some(10..=25));
         assert_eq!(joined(&[(1, 30), (10, 20)]), Some(1..=30));
+    }
+
+    #[test]
+    fn no_range_ends_in_the_future() {
+        assert_eq!(joined(&[(1, 9), (9, 60_101), (70_000, 0)]), Some(1..=9));
+        assert_eq!(joined(&[(1, 9), (9, 60_100)]), Some(1..=60_100));
     }
 }

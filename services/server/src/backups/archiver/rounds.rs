@@ -184,18 +184,18 @@ impl Archiver {
 
     async fn keep_reporting(&self, region: &Region) -> Infallible {
         loop {
-            region.maintenance().report_archive(self.status());
+            region.maintenance().report_archive(self.status(region.data().clock_ms()));
             self.changed.notified().await;
         }
     }
 
-    fn status(&self) -> ArchiveStatus {
+    fn status(&self, now_ms: u64) -> ArchiveStatus {
         let state = lock(&self.state);
         let allowed = 2 * self.settings.archive_interval + STALL_GRACE;
         let is_failing =
             state.is_writing_failed || state.is_upload_failed || state.gaps.is_unrecorded;
         ArchiveStatus {
-            range_ms: range::latest(state.ranges.values().copied()),
+            range_ms: range::latest(state.ranges.values().copied(), now_ms),
             bytes: state.ranges.values().map(|range| range.bytes).sum(),
             stalled_from_ms: if is_failing {
                 0

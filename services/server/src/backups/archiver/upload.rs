@@ -2,16 +2,22 @@
 //!
 //! One listing tells where to go on, after a start and after a failure. Otherwise a piece costs one request, and the
 //! deletion of the empty piece that it replaces costs another.
+//!
+//! A clean-up job may remove objects at any time. So the listing is repeated now and then, and sooner if the backup
+//! cannot be read. Only the listing decides, because a proxy that has lost its route answers 404 too.
 
 use std::fs::File;
 use std::io::ErrorKind;
 
-use tombolo_storage::backup::MANIFEST_FILE;
 use tombolo_storage::backup::archive::PieceName;
+use tombolo_storage::backup::{MANIFEST_FILE, STATE_FILE};
 
-use super::lock;
 use super::open_archive::{ArchivePhase, OpenArchive};
-use crate::backups::{Bucket, RetryTime};
+use super::{PIECES_PER_LISTING, lock};
+use crate::backups::{Bucket, Repository as _, RetryTime};
+
+/// The number of pieces after which the backup below them is checked.
+const PIECES_PER_CHECK: u32 = 30;
 
 /// The pieces of one archive that the bucket has.
 #[derive(Debug)]
@@ -20,6 +26,10 @@ pub(super) struct UploadedPieces {
     count: usize,
     /// The empty ones, oldest first.
     empty: Vec<PieceName>,
+    /// The number of uploads since the listing.
+    since_listing: u32,
+    /// The same since the last check of the backup.
+    since_check: u32,
 }
 
 impl OpenArchive {
@@ -29,7 +39,8 @@ impl OpenArchive {
         if !self.is_uploading() {
             return Ok(());
         }
-        if known.is_none() {
+        if known.as_mut().is_none_or(|uploaded| self.needs_listing(uploaded, bucket)) {
+            *known = None;
             *known = self.list_uploaded(bucket)?;
         }
         let Some(mut uploaded) = known.take() else { return Ok(()) };
@@ -50,6 +61,8 @@ impl OpenArchive {
             };
             bucket.upload_piece(&file, &self.folder, name)?;
             self.progress().uploaded_ms = Some(name.closed_ms);
+            uploaded.since_listing += 1;
+            uploaded.since_check += 1;
             if name.is_empty() {
                 uploaded.empty.push(name);
             } else {
@@ -66,11 +79,24 @@ impl OpenArchive {
         progress.phase != ArchivePhase::Closed && !progress.pieces.is_empty()
     }
 
+    fn needs_listing(&self, uploaded: &mut UploadedPieces, bucket: &Bucket) -> bool {
+        if uploaded.since_listing >= PIECES_PER_LISTING {
+            return true;
+        }
+        if uploaded.since_check < PIECES_PER_CHECK || !self.progress().is_finished {
+            return false;
+        }
+        uploaded.since_check = 0;
+        let manifest = bucket.manifest(&self.folder, RetryTime::Brief);
+        manifest.and_then(|manifest| bucket.check_files(&self.folder, &manifest)).is_err()
+    }
+
     /// Returns `None` if the local pieces do not continue what the bucket has.
     fn list_uploaded(&self, bucket: &Bucket) -> anyhow::Result<Option<UploadedPieces>> {
         let is_finished = self.progress().is_finished;
         let files = bucket.list(&self.folder, RetryTime::Brief)?.files;
-        if is_finished && !files.contains_key(MANIFEST_FILE) {
+        if is_finished && !(files.contains_key(MANIFEST_FILE) && files.contains_key(STATE_FILE)) {
+            self.progress().is_lost = true;
             self.abandon("the backup has disappeared from the bucket".to_owned());
             return Ok(None);
         }
@@ -87,7 +113,7 @@ impl OpenArchive {
             return Ok(None);
         }
         let count = chain.iter().filter(|name| !name.is_empty()).count();
-        Ok(Some(UploadedPieces { count, empty }))
+        Ok(Some(UploadedPieces { count, empty, since_listing: 0, since_check: 0 }))
     }
 
     fn delete_replaced(

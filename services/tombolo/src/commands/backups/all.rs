@@ -10,12 +10,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::json;
 use tombolo_causality::RegionId;
 use tombolo_region::{RegionRestoreError, StoppedRegion};
 use tombolo_replication::space::{Space, SpaceId, SpaceName};
+use tombolo_server::backups::ScheduledName;
 use tombolo_settings::Settings;
 use tombolo_storage::backup::{self, RestoreError};
 use tombolo_storage::with_causes;
@@ -23,8 +24,8 @@ use tombolo_storage::with_causes;
 use super::choice::{self, ChosenBackup, Wanted};
 use super::copy::{self, RestoredCopy};
 use super::history::ListAtBackup;
-use super::latest::RunningCluster;
-use super::spaces;
+use super::search::RunningCluster;
+use super::{source, spaces};
 use crate::cli::{OutputFormat, Restore};
 use crate::commands::CommandContext;
 use crate::failure::CliError;
@@ -65,7 +66,7 @@ pub(super) fn restore(
         running,
     };
     let default = choice::choose(arguments, wanted)?;
-    check_owner(arguments, &default, region)?;
+    copy::check_owner(&default.location, &default.manifest, arguments, Some(region))?;
     let listed = choose_spaces(arguments, &default, region)?;
     let ids: Vec<_> = listed.iter().map(|listed| listed.space.id).collect();
     let mut steps = vec![Step::check(arguments, &default, region, &ids)?];
@@ -128,13 +129,8 @@ fn find(
     let cluster = &*format!("{}+{id}", default.manifest.cluster);
     let running = &RunningCluster::default();
     let space = settings.space_name();
-    let places = if arguments.searches() {
-        spaces::folders(searched_folder(arguments, default), space, Some(region))
-    } else {
-        spaces::namesakes(&arguments.from, space, region)
-    };
     let mut uncovered = None;
-    for from in &places {
+    for from in &places(arguments, default, region, space) {
         let wanted = Wanted {
             from,
             settings: Some(settings),
@@ -144,7 +140,7 @@ fn find(
         };
         match choice::choose(arguments, wanted) {
             Ok(backup) if backup.manifest.cluster == cluster => {
-                check_owner(arguments, &backup, settings)?;
+                copy::check_owner(&backup.location, &backup.manifest, arguments, Some(settings))?;
                 let Some(list) = ListAtBackup::read(arguments, &backup, settings)? else {
                     return Ok(Some(backup));
                 };
@@ -181,7 +177,28 @@ fn find(
     Err(CliError::Advised { failure: Box::new(failure), advice })
 }
 
-/// Returns the folder with the backups of `default`. With --until, --from may name one of them.
+/// Returns the backups or folders in which to look for `space`, the best one first.
+fn places(
+    arguments: &Restore,
+    default: &ChosenBackup,
+    region: &Settings,
+    space: SpaceName,
+) -> Vec<PathBuf> {
+    if !arguments.searches() {
+        return spaces::namesakes(&arguments.from, space, region);
+    }
+    let mut places = Vec::new();
+    // A manual backup has a namesake in each space. Scheduled ones may share a name by chance.
+    let name = arguments.from.file_name().and_then(|name| ScheduledName::parse(name.to_str()?));
+    if arguments.latest && arguments.from == default.location && name.is_none() {
+        places = spaces::namesakes(&arguments.from, space, region);
+        places.retain(|place| !source::is_missing(place));
+    }
+    places.extend(spaces::folders(searched_folder(arguments, default), space, Some(region)));
+    places
+}
+
+/// Returns the folder with the backups of `default`. With --latest and --until, --from may name one of them.
 fn searched_folder<'a>(arguments: &'a Restore, default: &ChosenBackup) -> &'a Path {
     let from = &arguments.from;
     from.parent().filter(|_| *from == default.location).unwrap_or(from)
@@ -198,19 +215,6 @@ fn is_absence(failure: &CliError) -> bool {
         ),
         _ => false,
     }
-}
-
-fn check_owner(
-    arguments: &Restore,
-    backup: &ChosenBackup,
-    settings: &Settings,
-) -> Result<(), CliError> {
-    if arguments.foreign {
-        return Ok(());
-    }
-    let checked = backup.manifest.check_owner(settings.cluster.id.as_str(), settings.region.name);
-    let destination = copy::destination(arguments, Some(settings));
-    checked.map_err(|error| copy::failure(&backup.location, &destination, error))
 }
 
 /// Warns of the spaces that are newer than the backup of `default`.
@@ -292,8 +296,8 @@ fn report_gaps(default: &ChosenBackup, listed: &[ListedSpace]) -> Result<(), Cli
     let backups =
         listed.iter().filter_map(|listed| Some((listed.space.name, listed.backup.as_ref()?)));
     for (name, backup) in [(SpaceName::default(), default)].into_iter().chain(backups) {
-        if let Some(shortfall) = &backup.shortfall {
-            print_note(&format!("space {name}: {}", with_causes(shortfall)));
+        if let Some(shortfall) = backup.shortfall() {
+            print_note(&format!("space {name}: {}", with_causes(&shortfall)));
             outcome = Err(CliError::LeftOut);
         }
     }

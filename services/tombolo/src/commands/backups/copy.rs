@@ -46,20 +46,35 @@ fn is_to_database(arguments: &Restore, settings: &Settings) -> bool {
     arguments.to.is_none() && settings.storage.url.is_some()
 }
 
-/// Refuses a foreign backup and a directory in use. Reads only the manifest in `from`.
+/// Refuses a foreign backup and a directory in use, before the long work on the backup at `from`.
 pub(super) fn check_target(
     from: &Path,
+    manifest: &BackupManifest,
     arguments: &Restore,
     settings: Option<&Settings>,
-) -> Result<(), RestoreError> {
-    let manifest = BackupManifest::read(from)?;
-    if let Some(settings) = settings.filter(|_| !arguments.foreign) {
-        manifest.check_owner(settings.cluster.id.as_str(), settings.region.name)?;
+) -> Result<(), CliError> {
+    // A table has its own checks, and so has --all, which accepts a target that it has restored before.
+    if arguments.table.is_some() || arguments.all {
+        return Ok(());
     }
+    check_owner(from, manifest, arguments, settings)?;
     if settings.is_some_and(|settings| is_to_database(arguments, settings)) {
         return Ok(());
     }
-    check_vacant(&destination(arguments, settings))
+    let to = destination(arguments, settings);
+    check_vacant(&to).map_err(|error| failure(from, &to, error))
+}
+
+/// Refuses the backup of another region or cluster, unless it is wanted.
+pub(super) fn check_owner(
+    from: &Path,
+    manifest: &BackupManifest,
+    arguments: &Restore,
+    settings: Option<&Settings>,
+) -> Result<(), CliError> {
+    let Some(own) = settings.filter(|_| !arguments.foreign) else { return Ok(()) };
+    let checked = manifest.check_owner(own.cluster.id.as_str(), own.region.name);
+    checked.map_err(|error| failure(from, &destination(arguments, settings), error))
 }
 
 /// Restores `backup`. In another cluster, the list of spaces keeps only `spaces`.

@@ -9,39 +9,36 @@ use std::path::{Path, PathBuf};
 use anyhow::anyhow;
 use tombolo_causality::RegionId;
 use tombolo_replication::space::{Residency, SpaceName};
-use tombolo_server::backups::{BackupFault, DownloadError, read_placements};
+use tombolo_server::backups::{BackupFault, read_placements};
 use tombolo_settings::Settings;
-use tombolo_storage::backup::{BackupManifest, BackupPlacement};
-use tombolo_storage::with_causes;
+use tombolo_storage::backup::BackupPlacement;
 
+use super::choice::ChosenBackup;
 use super::source;
 use super::spaces::is_space;
 use crate::cli::Restore;
 use crate::failure::CliError;
 use crate::output::{plain, print_note};
 
-/// Checks the backup at `from`, whose files are in `local`. It writes nothing.
+/// Checks `backup` against the other backups of its history. It writes nothing.
 pub(super) fn check(
-    from: &Path,
-    local: &Path,
+    backup: &ChosenBackup,
     arguments: &Restore,
     settings: Option<&Settings>,
 ) -> Result<(), CliError> {
     if arguments.old_placement || arguments.table.is_some() {
         return Ok(());
     }
-    // The restore itself reports a missing or damaged manifest.
-    let Ok(manifest) = BackupManifest::read(local) else { return Ok(()) };
     // Another cluster takes neither the backup's list nor its members.
-    if settings.is_some_and(|settings| settings.cluster.id.as_str() != manifest.cluster) {
+    if settings.is_some_and(|settings| settings.cluster.id.as_str() != backup.manifest.cluster) {
         return Ok(());
     }
-    let Some((parent, folder)) = split(from)? else { return Ok(()) };
-    check_in(&parent, Some(&folder), from, local, &manifest, settings)?;
+    let Some((parent, folder)) = split(&backup.location)? else { return Ok(()) };
+    check_in(&parent, Some(&folder), backup, settings)?;
     // A backup may be named `2030/monday`, while the schedule writes the newer lists to the top.
     let top = settings.and_then(|settings| settings.backup.directory.path()?.canonicalize().ok());
     match top.filter(|top| parent != *top && parent.starts_with(top)) {
-        Some(top) => check_in(&top, None, from, local, &manifest, settings),
+        Some(top) => check_in(&top, None, backup, settings),
         None => Ok(()),
     }
 }
@@ -50,16 +47,18 @@ pub(super) fn check(
 fn check_in(
     parent: &Path,
     folder: Option<&str>,
-    from: &Path,
-    local: &Path,
-    manifest: &BackupManifest,
+    backup: &ChosenBackup,
     settings: Option<&Settings>,
 ) -> Result<(), CliError> {
+    let ChosenBackup { location, manifest, catalog, .. } = backup;
+    // The data of `default` has its list, with the changes that a replay has added.
+    let stored =
+        (!is_space(&manifest.cluster)).then(|| BackupPlacement::of_default(manifest, catalog));
     let repository = source::repository(parent, settings)?;
     let placements = match read_placements(&*repository, manifest, &note_unknown) {
         Ok(placements) => placements,
         Err(BackupFault::Unreadable { cause }) => {
-            if stored(local, manifest)?.is_none_or(|own| !own.residency.spaces.is_empty()) {
+            if stored.is_none_or(|own| !own.residency.spaces.is_empty()) {
                 print_note(&plain(&format!(
                     "warning: cannot look for a newer list of spaces: {cause}; \
                      check `tombolo spaces` after the start"
@@ -73,14 +72,10 @@ fn check_in(
             return Err(CliError::Repository(anyhow!("{outage}; {advice}")));
         }
     };
-    let own = match folder.and_then(|folder| placements.get(folder)) {
-        Some(own) => Some(own.clone()),
-        None if placements.is_empty() => None,
-        None => stored(local, manifest)?,
-    };
+    let own = stored.or_else(|| placements.get(folder?).cloned());
     let others: Vec<_> = placements.into_values().collect();
     match own.as_ref().and_then(|own| Some((own, own.successor(&others)?))) {
-        Some((own, newer)) => compare(from, &own.residency, newer),
+        Some((own, newer)) => compare(location, &own.residency, newer),
         None => Ok(()),
     }
 }
@@ -97,17 +92,6 @@ pub(super) fn split(from: &Path) -> Result<Option<(PathBuf, String)>, CliError> 
         .map_err(|source| CliError::Input { what: from.display().to_string(), source })?;
     let parts = path.parent().zip(path.file_name());
     Ok(parts.map(|(parent, name)| (parent.to_owned(), name.to_string_lossy().into_owned())))
-}
-
-/// Takes the list from the backup's data. Only that of `default` has one, and only that decides who runs a copy.
-fn stored(local: &Path, manifest: &BackupManifest) -> Result<Option<BackupPlacement>, CliError> {
-    if is_space(&manifest.cluster) {
-        return Ok(None);
-    }
-    BackupPlacement::from_state(local, manifest).map(Some).map_err(|error| {
-        let fault = BackupFault::Unreadable { cause: with_causes(&error) };
-        CliError::Repository(DownloadError::Backup(fault).into())
-    })
 }
 
 pub(super) fn note_unknown(folder: &str, fault: &BackupFault) {

@@ -1,219 +1,319 @@
-//! A search lists the backups that a restore to a time may use. It never guesses which cluster is meant.
+//! A search lists the backups that `--latest` or `--until` may use. It never guesses whose backup is meant, or which
+//! history.
+//!
+//! Dates order the backups, because after a restore to an earlier time the abandoned ones have more changes. An outage
+//! says nothing about a backup: if that one may be needed, the search waits, and then fails.
 
+mod found;
+mod owner;
+mod running;
+
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use std::time::SystemTime;
 
 use anyhow::anyhow;
 use tombolo_api::rfc3339;
-use tombolo_server::backups::{BackupFault, FolderPieces, Repository, RetryTime, ScheduledName};
-use tombolo_storage::backup::BackupManifest;
+use tombolo_server::backups::{BackupFault, Repository, RetryTime, ScheduledName};
+use tombolo_storage::backup::Lineage;
 
+pub(super) use self::found::FoundBackup;
+use self::owner::WantedOwner;
+pub(super) use self::running::RunningCluster;
+use super::choice::Wanted;
+use super::placement;
+use super::source::{self, note_skipped};
 use crate::cli::Restore;
-use crate::commands::backups::choice::Wanted;
-use crate::commands::backups::source::{self, note_skipped};
-use crate::commands::backups::{placement, spaces};
 use crate::failure::CliError;
 use crate::output::{plain, print_note};
-
-/// A backup with its archive.
-pub(super) struct FoundBackup<'a> {
-    /// Its name in the repository.
-    pub(super) folder: String,
-    /// Its directory or URL, as the operator knows it.
-    pub(super) location: PathBuf,
-    pub(super) manifest: BackupManifest,
-    pub(super) pieces: FolderPieces<'a>,
-}
-
-impl FoundBackup<'_> {
-    /// Returns the latest time that it restores.
-    pub(super) fn until_ms(&self) -> u64 {
-        self.manifest.until_ms(self.pieces.chain())
-    }
-}
 
 pub(super) struct Search<'a> {
     pub(super) arguments: &'a Restore,
     pub(super) wanted: Wanted<'a>,
-    pub(super) until_ms: u64,
     pub(super) repository: &'a dyn Repository,
+    /// This machine's time, in ms since 1970.
+    pub(super) now_ms: u64,
+    owner: WantedOwner<'a>,
     /// The folder of the backup that --from names. The others then only add to it.
     named: Option<String>,
-    /// The backups of the wanted cluster and space, oldest first.
+    /// The backups of the wanted owner, oldest first.
     backups: Vec<FoundBackup<'a>>,
+    /// The folders that may be the wanted owner's, but give no backup.
+    skipped: Vec<(String, BackupFault)>,
 }
 
 /// Returns the folder to search, and the name of the backup in it if `wanted` names one.
-pub(super) fn locate(wanted: Wanted<'_>) -> Result<(PathBuf, Option<String>), CliError> {
+pub(super) fn locate(
+    arguments: &Restore,
+    wanted: Wanted<'_>,
+) -> Result<(PathBuf, Option<String>), CliError> {
     let from = wanted.from;
-    if source::is_missing(from) {
-        return Err(no_backups(wanted));
+    if arguments.until.is_some() && source::is_missing(from) {
+        let owner = WantedOwner::new(arguments, wanted).to_string();
+        return Err(CliError::NoBackups { location: from.to_owned(), owner });
     }
-    match source::repository(from, wanted.settings)?.manifest("", RetryTime::Long) {
+    let repository = source::repository(from, wanted.settings)?;
+    let has_folders = || repository.folders(RetryTime::Long).is_ok_and(|it| !it.is_empty());
+    match repository.manifest("", RetryTime::Long) {
         Ok(_) => {
             let (root, name) =
                 placement::split(from)?.unwrap_or_else(|| (from.to_owned(), String::new()));
             Ok((root, Some(name)))
         }
         Err(BackupFault::Unfinished) => Ok((from.to_owned(), None)),
+        // Some stores refuse a missing object.
+        Err(BackupFault::Unreadable { .. }) if has_folders() => Ok((from.to_owned(), None)),
         Err(fault) => Err(CliError::Repository(anyhow!("cannot use {}: {fault}", from.display()))),
     }
 }
 
-fn no_backups(wanted: Wanted<'_>) -> CliError {
-    let owner = format!("space {} of this cluster", wanted.space.unwrap_or_default());
-    CliError::NoBackups { location: wanted.from.to_owned(), owner }
-}
-
-/// Returns `cluster` without the id of a space.
-fn plain_cluster(cluster: &str) -> &str {
-    cluster.split_once('+').map_or(cluster, |(cluster, _)| cluster)
-}
-
 impl<'a> Search<'a> {
+    /// Reads the manifests and lists the archives. Call [`Self::complete`] before each choice.
     pub(super) fn new(
         arguments: &'a Restore,
         wanted: Wanted<'a>,
-        until_ms: u64,
         repository: &'a dyn Repository,
         named: Option<String>,
     ) -> Result<Self, CliError> {
-        let mut search =
-            Self { arguments, wanted, until_ms, repository, named, backups: Vec::new() };
-        let mut has_unreadable = false;
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+        let mut search = Self {
+            arguments,
+            wanted,
+            repository,
+            now_ms: u64::try_from(now.as_millis()).unwrap_or(u64::MAX),
+            owner: WantedOwner::new(arguments, wanted),
+            named,
+            backups: Vec::new(),
+            skipped: Vec::new(),
+        };
         for folder in search.folders()? {
-            match search.read(&folder) {
-                Ok(backup) => search.backups.extend(backup),
-                Err(BackupFault::Unfinished) => {}
-                Err(outage @ BackupFault::Unavailable { .. }) => {
-                    let advice = "that backup may be needed, so try again";
-                    return Err(CliError::Repository(anyhow!("{outage}; {advice}")));
-                }
-                // The neighbours of a named backup may be any directories.
-                Err(_)
-                    if search.is_neighbour(&folder) && ScheduledName::parse(&folder).is_none() => {}
-                Err(fault) => {
-                    note_skipped(&folder, &fault);
-                    has_unreadable = true;
-                }
+            if let Err(outage) = search.add(&folder, RetryTime::Brief) {
+                // Wait here for a bucket that is down, and not at each of its backups.
+                search.rule_out_outage()?;
+                search.skipped.push((folder, outage));
             }
         }
-        search.backups.sort_by_key(|backup| backup.manifest.taken_at_ms);
-        search.keep_one_cluster()?;
-        if search.candidates().next().is_some() {
-            Ok(search)
-        } else if has_unreadable {
-            let from = wanted.from.display();
-            Err(CliError::Repository(anyhow!("{from} holds no readable backup")))
-        } else {
-            Err(no_backups(wanted))
-        }
-    }
-
-    fn is_neighbour(&self, folder: &str) -> bool {
-        self.named.as_ref().is_some_and(|named| named != folder)
+        Ok(search)
     }
 
     fn folders(&self) -> Result<BTreeSet<String>, CliError> {
-        let listed = match self.repository.folders(RetryTime::Long) {
-            Ok(folders) => folders,
-            Err(error) if self.named.is_some() => {
+        let listed = match &self.named {
+            None => self.repository.folders(RetryTime::Long).map_err(CliError::Repository)?,
+            // Only a restore to a time needs the neighbours of a named backup.
+            Some(_) if self.arguments.latest => Vec::new(),
+            Some(_) => self.repository.folders(RetryTime::Long).unwrap_or_else(|error| {
                 print_note(&plain(&format!("warning: cannot look for later backups: {error:#}")));
                 Vec::new()
-            }
-            Err(error) => return Err(CliError::Repository(error)),
+            }),
         };
         Ok(listed.into_iter().chain(self.named.clone()).collect())
     }
 
-    /// Returns `None` for a backup of another space.
-    fn read(&self, folder: &str) -> Result<Option<FoundBackup<'a>>, BackupFault> {
-        let manifest = self.repository.manifest(folder, RetryTime::Long)?;
-        if self.named.is_none() && !self.is_of_space(folder, &manifest.cluster)? {
+    /// Fails if the repository has begun to refuse everything. That is no fault of one backup.
+    pub(super) fn rule_out_outage(&self) -> Result<(), CliError> {
+        if self.named.is_none() {
+            self.repository.folders(RetryTime::Long).map_err(CliError::Repository)?;
+        }
+        Ok(())
+    }
+
+    /// Reads one folder. Fails only for an outage.
+    fn add(&mut self, folder: &str, time: RetryTime) -> Result<(), BackupFault> {
+        let name = ScheduledName::parse(folder);
+        let is_of_another = self.named.is_none()
+            && name.is_some_and(|name| !self.owner.matches(name.cluster, name.region));
+        match self.read(folder, time) {
+            Ok(None) => {}
+            Ok(Some(backup)) => {
+                if backup.is_in_future {
+                    print_note(&plain(&format!(
+                        "warning: {folder} ends in the future, at {}; a clock is wrong, so other backups come first",
+                        rfc3339(backup.end_ms)
+                    )));
+                }
+                self.backups.push(backup);
+            }
+            // This may be any folder, or the running backup of another region.
+            Err(BackupFault::Unfinished) if name.is_none() || is_of_another => {}
+            Err(fault) if is_of_another => note_skipped(folder, &fault),
+            Err(outage @ BackupFault::Unavailable { .. }) => return Err(outage),
+            // The neighbours of a named backup may be any directories.
+            Err(_) if name.is_none() && self.is_neighbour(folder) => {}
+            Err(fault) => {
+                if let BackupFault::Unreadable { .. } = fault {
+                    note_skipped(folder, &fault);
+                }
+                self.skipped.push((folder.to_owned(), fault));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns `None` for a backup of another owner.
+    fn read(&self, folder: &str, time: RetryTime) -> Result<Option<FoundBackup<'a>>, BackupFault> {
+        let manifest = self.repository.manifest(folder, time)?;
+        if self.named.is_none() && !self.owner.owns(self.repository, folder, &manifest, time)? {
             return Ok(None);
         }
-        let pieces = FolderPieces::list(self.repository, folder).map_err(|error| {
-            let cause = format!("cannot read its archive: {error}");
-            if BackupFault::is_outage(&error) {
-                BackupFault::Unavailable { cause }
-            } else {
-                BackupFault::Unreadable { cause }
-            }
-        })?;
         let from = self.wanted.from;
         let location = match &self.named {
             None => from.join(folder),
             Some(named) if named == folder => from.to_owned(),
             Some(_) => from.with_file_name(folder),
         };
-        Ok(Some(FoundBackup { folder: folder.to_owned(), location, manifest, pieces }))
+        FoundBackup::read(self, folder, location, manifest).map(Some)
     }
 
-    fn is_of_space(&self, folder: &str, cluster: &str) -> Result<bool, BackupFault> {
-        if let Some(wanted) = self.wanted.cluster {
-            return Ok(cluster == wanted);
+    /// Waits for the backups that an outage hides, if they may be needed. Then keeps those of one owner.
+    pub(super) fn complete(&mut self) -> Result<(), CliError> {
+        while let Some(index) = self.skipped.iter().rposition(|(folder, fault)| {
+            matches!(fault, BackupFault::Unavailable { .. }) && !self.is_superseded(folder)
+        }) {
+            let (folder, _) = self.skipped.remove(index);
+            self.add(&folder, RetryTime::Long).map_err(|outage| {
+                let advice =
+                    "that backup may be needed, so try again, or name another one with --from";
+                CliError::Repository(anyhow!("{outage}; {advice}"))
+            })?;
         }
-        let Some(name) = self.wanted.space else { return Ok(!spaces::is_space(cluster)) };
-        let Some((_, id)) = cluster.split_once('+') else { return Ok(false) };
-        // A table or a foreign backup may come from an earlier space of that name.
-        let needs_id = self.arguments.table.is_none() && !self.arguments.foreign;
-        let stored = self.wanted.settings.and_then(|settings| settings.space);
-        if let Some(stored) = stored.filter(|_| needs_id) {
-            return Ok(id == stored.id.to_string());
+        self.backups.sort_by_key(|backup| (backup.manifest.taken_at_ms, backup.folder.clone()));
+        if self.named.is_none() {
+            let unread =
+                self.skipped.iter().filter(|(_, it)| !matches!(it, BackupFault::Unfinished));
+            let unread = unread.filter_map(|(folder, _)| ScheduledName::parse(folder));
+            self.owner.keep_one(&mut self.backups, unread)?;
         }
-        let placement = self.repository.placement(folder, RetryTime::Long)?;
-        Ok(placement.is_none_or(|placement| placement.residency.space == name))
-    }
-
-    fn keep_one_cluster(&mut self) -> Result<(), CliError> {
-        let Some(cluster) = self.meant_cluster()?.map(str::to_owned) else { return Ok(()) };
-        self.backups.retain(|backup| plain_cluster(&backup.manifest.cluster) == cluster);
         Ok(())
     }
 
-    /// Returns `None` if all backups are later than the time.
-    fn meant_cluster(&self) -> Result<Option<&str>, CliError> {
-        let Wanted { from, settings, running, .. } = self.wanted;
-        let early = self.candidates().filter(|it| it.manifest.taken_at_ms <= self.until_ms);
-        let clusters: BTreeSet<_> = early.map(|it| plain_cluster(&it.manifest.cluster)).collect();
-        let own = settings.map(|settings| settings.cluster.id.as_str()).or(running.id.as_deref());
-        let own =
-            own.map(plain_cluster).filter(|_| self.named.is_none() && !self.arguments.foreign);
-        // A whole restore refuses another cluster's backup later, and says why.
-        if own.is_some_and(|own| self.arguments.table.is_some() || clusters.contains(own)) {
-            return Ok(own);
-        }
-        if clusters.len() > 1 {
-            let clusters = Vec::from_iter(clusters).join(" and ");
-            let advice = if settings.is_none() { ", or pass --config" } else { "" };
-            let detail = format!(
-                "{} holds backups of the clusters {clusters}; name one backup{advice}",
-                from.display()
-            );
-            return Err(CliError::Usage { detail: plain(&detail) });
-        }
-        Ok(clusters.first().copied())
+    /// Returns true if the name of `folder` shows that a later backup has taken its place.
+    pub(super) fn is_superseded(&self, folder: &str) -> bool {
+        let name = ScheduledName::parse(folder).filter(|_| self.named.as_deref() != Some(folder));
+        let Some(name) = name else { return false };
+        self.backups.iter().filter(|it| !it.has_failed && !it.is_in_future).any(|later| {
+            let taken_at_ms = later.manifest.taken_at_ms;
+            // An archive goes on until its own schedule has finished another backup.
+            let ends_archive = ScheduledName::parse(&later.folder)
+                .is_some_and(|it| (it.cluster, it.region) == (name.cluster, name.region));
+            name.is_before(taken_at_ms)
+                && self.arguments.until.is_none_or(|until_ms| taken_at_ms <= until_ms)
+                && (ends_archive || !self.arguments.replays())
+        })
+    }
+
+    fn is_neighbour(&self, folder: &str) -> bool {
+        self.named.as_ref().is_some_and(|named| named != folder)
     }
 
     /// Returns the backups that the restore may begin with, oldest first.
-    pub(super) fn candidates(&self) -> impl DoubleEndedIterator<Item = &FoundBackup<'a>> {
-        self.backups.iter().filter(|backup| !self.is_neighbour(&backup.folder))
+    pub(super) fn candidates(&self) -> impl Iterator<Item = &FoundBackup<'a>> {
+        self.backups.iter().filter(|it| !it.has_failed && !self.is_neighbour(&it.folder))
     }
 
-    /// Returns the candidates whose range has the time, newest first.
-    pub(super) fn covering(&self) -> impl Iterator<Item = &FoundBackup<'a>> {
-        let newest_first = self.candidates().rev();
-        newest_first.filter(|it| (it.manifest.taken_at_ms..=it.until_ms()).contains(&self.until_ms))
+    /// Returns the candidates by the ends of their ranges, latest first. Those that end in the future come last.
+    pub(super) fn newest_first(&self) -> Vec<&FoundBackup<'a>> {
+        let mut backups: Vec<_> = self.candidates().collect();
+        backups.reverse();
+        backups.sort_by_key(|backup| (backup.is_in_future, Reverse(backup.end_ms)));
+        backups
     }
 
-    /// Returns the backups of the cluster and the space of `base`, oldest first.
+    /// Returns the backups whose restore has failed.
+    pub(super) fn failed(&self) -> impl Iterator<Item = &FoundBackup<'a>> {
+        self.backups.iter().filter(|backup| backup.has_failed)
+    }
+
+    /// Returns the folders that may be the wanted owner's, but give no backup.
+    pub(super) fn skipped(&self) -> &[(String, BackupFault)] {
+        &self.skipped
+    }
+
+    /// Warns that a file of the backup in `folder` cannot be read. It is no candidate any more.
+    pub(super) fn discard(&mut self, folder: &str, cause: String) -> Result<(), CliError> {
+        self.rule_out_outage()?;
+        note_skipped(folder, &BackupFault::Unreadable { cause });
+        for backup in &mut self.backups {
+            backup.has_failed |= backup.folder == folder;
+        }
+        Ok(())
+    }
+
+    /// Warns of the skipped folders that had no warning yet. Some stores list pruned ones for ever, so those get none.
+    pub(super) fn note_rest(&self) {
+        for (folder, fault) in &self.skipped {
+            let is_due = match fault {
+                BackupFault::Unavailable { .. } => true,
+                BackupFault::Unfinished => self.may_be_newest(folder),
+                BackupFault::Unreadable { .. } => false,
+            };
+            if is_due {
+                note_skipped(folder, fault);
+            }
+        }
+    }
+
+    fn may_be_newest(&self, folder: &str) -> bool {
+        let newest_ms = self.candidates().map(|backup| backup.manifest.taken_at_ms).max();
+        ScheduledName::parse(folder).zip(newest_ms).is_none_or(|(name, ms)| !name.is_before(ms))
+    }
+
+    /// Returns the failure of a search that has no candidate left.
+    pub(super) fn nothing_found(&self) -> CliError {
+        self.note_rest();
+        let is_unreadable = |(_, fault): &(_, _)| matches!(fault, &BackupFault::Unreadable { .. });
+        let location = self.wanted.from.to_owned();
+        let owner = self.owner.to_string();
+        if self.failed().next().is_none() && !self.skipped.iter().any(is_unreadable) {
+            return CliError::NoBackups { location, owner };
+        }
+        CliError::Repository(anyhow!("{} holds no readable backup of {owner}", location.display()))
+    }
+
+    fn history(&self, backup: &FoundBackup<'_>) -> Lineage {
+        backup.lineage.clone().with_relatives(self.backups.iter().map(|it| &it.lineage))
+    }
+
+    /// Refuses to choose among backups of unrelated histories. An older backup without any change hides nothing.
+    pub(super) fn check_one_history(
+        &self,
+        newest_first: &[&FoundBackup<'_>],
+    ) -> Result<(), CliError> {
+        let mut histories = Vec::<Lineage>::new();
+        let mut newest = Vec::new();
+        for backup in newest_first {
+            let is_known = histories.iter().any(|history| history.is_related_to(&backup.lineage));
+            if histories.is_empty() || !is_known && !backup.is_empty() {
+                histories.push(self.history(backup));
+                newest.push(plain(&format!(
+                    "{}: up to {}, changes: {}{}",
+                    backup.location.display(),
+                    rfc3339(backup.end_ms),
+                    backup.changes,
+                    if backup.is_damaged { " or more, in a damaged archive" } else { "" }
+                )));
+            }
+        }
+        if newest.len() > 1 {
+            return Err(CliError::SeveralHistories {
+                location: self.wanted.from.to_owned(),
+                newest,
+            });
+        }
+        Ok(())
+    }
+
+    /// Returns the backups of the cluster, the space and the history of `base`, oldest first.
     pub(super) fn beside<'s>(
         &'s self,
         base: &'s FoundBackup<'_>,
     ) -> impl Iterator<Item = &'s FoundBackup<'s>> {
         let backups: &'s [FoundBackup<'s>] = &self.backups;
         let cluster = &base.manifest.cluster;
-        backups.iter().filter(move |backup| backup.manifest.cluster == *cluster)
+        let history = self.history(base);
+        backups.iter().filter(move |backup| {
+            backup.manifest.cluster == *cluster && history.is_related_to(&backup.lineage)
+        })
     }
 
     /// Returns `base`, and then the later backups of its region that have an archive.
@@ -223,30 +323,10 @@ impl<'a> Search<'a> {
     ) -> impl Iterator<Item = &'s FoundBackup<'s>> {
         let base: &'s FoundBackup<'s> = base;
         let later = self.beside(base).filter(move |backup| {
-            backup.manifest.author.region == base.manifest.author.region
+            backup.region() == base.region()
                 && backup.manifest.taken_at_ms > base.manifest.taken_at_ms
                 && !backup.pieces.chain().is_empty()
         });
         std::iter::once(base).chain(later)
     }
-}
-
-/// Returns the times that `backups` restore, with a line break before each range. The oldest must come first.
-pub(super) fn describe<'a, 'b: 'a>(backups: impl Iterator<Item = &'a FoundBackup<'b>>) -> String {
-    let mut ranges = Vec::<(u64, u64)>::new();
-    for backup in backups {
-        let from_ms = backup.manifest.taken_at_ms;
-        match ranges.last_mut() {
-            Some((_, end_ms)) if from_ms <= *end_ms + 1 => *end_ms = backup.until_ms().max(*end_ms),
-            _ => ranges.push((from_ms, backup.until_ms())),
-        }
-    }
-    let line = |(from_ms, until_ms): (u64, u64)| {
-        if from_ms == until_ms {
-            format!("\n  only {}, without an archive", rfc3339(from_ms))
-        } else {
-            format!("\n  {} to {}", rfc3339(from_ms), rfc3339(until_ms))
-        }
-    };
-    ranges.into_iter().map(line).collect()
 }

@@ -51,7 +51,7 @@ impl<'a> TargetTable<'a> {
         let file = scratch.path().join("items.ndjson");
         let form =
             if target::takes_imports(cx, self.name)? { ItemForm::Whole } else { ItemForm::Values };
-        let (header, omissions) = table_export::write(backup.directory(), table, &file, form)?;
+        let (header, omissions) = table_export::write(backup, table, &file, form)?;
         match &self.existing {
             Some(existing) => target::check(existing, &header)?,
             None => target::define(cx, self.name, &header)?,

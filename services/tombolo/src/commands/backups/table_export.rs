@@ -14,10 +14,10 @@ use tombolo_functions::QuickJs;
 use tombolo_replication::request::{Item, ItemValue};
 use tombolo_replication::{Function, ItemKey, TableDefinition};
 use tombolo_resolvers::{Engine as _, Input, TextEngine as _};
-use tombolo_storage::backup::BackupManifest;
 use tombolo_storage::{KeyRange, View};
 use tombolo_text::Yrs;
 
+use super::choice::ChosenBackup;
 use super::source;
 use crate::commands::export;
 use crate::failure::CliError;
@@ -37,31 +37,32 @@ pub(super) enum ItemForm {
 
 /// Writes the items of the table `name` to `file`. Returns the table's definition and function, and what the file lacks.
 pub(super) fn write(
-    backup: &Path,
+    backup: &ChosenBackup,
     name: &str,
     file: &Path,
     form: ItemForm,
 ) -> Result<(ExportHeader, Omissions), CliError> {
     let copy = source::scratch()?;
     let failed = |error| CliError::Restore {
-        from: backup.to_owned(),
+        from: backup.location.clone(),
         to: copy.path().to_owned(),
         source: Box::new(error),
     };
-    let taken_at_ms =
-        BackupManifest::read(backup).map_err(|error| failed(error.into()))?.taken_at_ms;
-    let store =
-        with_spinner("checking the backup", || tombolo_region::open_backup(backup, copy.path()));
+    let taken_at_ms = backup.manifest.taken_at_ms;
+    let store = with_spinner("checking the backup", || {
+        tombolo_region::open_backup(backup.directory(), copy.path())
+    });
     let store = store.map_err(failed)?;
     let view = store.overlay.views().load_full();
     let taken_at = tombolo_api::rfc3339(taken_at_ms);
-    let Some(table) = view.catalog().by_name(name) else {
+    // The copy counts as another cluster, so its own catalog has lost the members.
+    let Some(table) = backup.catalog.by_name(name) else {
         let tables = view.catalog().iter().map(|table| table.name.as_str().to_owned()).collect();
         return Err(CliError::TableNotInBackup { name: name.to_owned(), taken_at, tables });
     };
     print_note(&format!("restoring {name} as of {taken_at}"));
     let written = with_spinner("reading the table", || {
-        let shape = table.declared_shape(view.catalog().members().map(|members| &**members));
+        let shape = table.declared_shape(backup.catalog.members().map(|members| &**members));
         let definition = tombolo_api::bodies::write_definition(&shape)?.parse()?;
         let source = view.catalog().function_of(table).map(|function| function.source.to_string());
         let header = ExportHeader::new(name, definition, source);

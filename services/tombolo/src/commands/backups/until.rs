@@ -7,66 +7,55 @@
 //! Another backup replaces a corrupt one only if it covers the same time. No other time is ever restored.
 
 mod later;
-mod replay;
-mod search;
+mod shortfalls;
 
 use anyhow::anyhow;
-use serde_json::{Map, Value, json};
 use tombolo_api::rfc3339;
-use tombolo_storage::backup::archive::{PieceName, Replayed};
-use tombolo_storage::backup::check_vacant;
+use tombolo_storage::backup::archive::PieceName;
 
-use self::search::{FoundBackup, Search};
-use super::choice::{ChosenBackup, Wanted};
-use super::{copy, source};
-use crate::cli::Restore;
+use self::shortfalls::RegionsAtTime;
+use super::choice::{AttemptError, ChosenBackup};
+use super::copy;
+use super::replay::{self, Replay};
+use super::search::{FoundBackup, Search};
 use crate::failure::CliError;
 use crate::output::{plain, print_note};
 
-/// The reason why one backup has given no result.
-enum AttemptError {
-    /// One of its files is corrupt, missing or forbidden, so another backup may succeed.
-    Unreadable {
-        cause: String,
-        piece: Option<PieceName>,
-    },
-    Fatal(CliError),
-}
-
-impl From<CliError> for AttemptError {
-    fn from(error: CliError) -> Self {
-        Self::Fatal(error)
-    }
-}
-
 /// Returns a backup of the time `until_ms`. Fails with exit code 3 if no backup covers that time.
-pub(super) fn choose(
-    arguments: &Restore,
-    wanted: Wanted<'_>,
-    until_ms: u64,
-) -> Result<ChosenBackup, CliError> {
-    let (root, named) = search::locate(wanted)?;
-    let repository = source::repository(&root, wanted.settings)?;
-    let search = Search::new(arguments, wanted, until_ms, &*repository, named)?;
+pub(super) fn choose(search: &mut Search<'_>, until_ms: u64) -> Result<ChosenBackup, CliError> {
     let mut advice = Vec::new();
-    let mut failed = Vec::new();
-    for base in search.covering() {
-        let location = plain(&base.location.to_string_lossy());
-        match attempt(&search, base) {
-            Ok(backup) => return Ok(backup),
+    loop {
+        search.complete()?;
+        // The backup that was taken last has the least to replay.
+        let mut covering: Vec<_> = search.candidates().filter(|it| it.covers(until_ms)).collect();
+        covering.reverse();
+        covering.sort_by_key(|backup| backup.is_in_future);
+        search.check_one_history(&covering)?;
+        let Some(&newest) = covering.first() else { break };
+        let regions = RegionsAtTime::read(search, newest, until_ms)?;
+        let base = covering.into_iter().find(|it| regions.have_reached(it)).unwrap_or(newest);
+        match attempt(search, base, until_ms) {
+            Ok(mut backup) => {
+                search.note_rest();
+                backup.shortfalls = regions.shortfalls(base, &backup.unheard);
+                return Ok(backup);
+            }
             Err(AttemptError::Fatal(error)) => return Err(error),
             Err(AttemptError::Unreadable { cause, piece }) => {
-                print_note(&format!("warning: skipping {location}: {}", plain(&cause)));
-                advice.extend(piece.and_then(|piece| without_piece(&search, base, piece)));
-                failed.push(&base.folder);
+                advice.extend(piece.and_then(|piece| without_piece(search, base, piece, until_ms)));
+                let folder = base.folder.clone();
+                search.discard(&folder, cause)?;
             }
         }
     }
-    let ranges = search::describe(search.candidates().filter(|it| !failed.contains(&&it.folder)));
+    let ranges = describe(search.candidates());
     let time = rfc3339(until_ms);
-    if failed.is_empty() {
+    if search.failed().next().is_none() {
+        if ranges.is_empty() {
+            return Err(search.nothing_found());
+        }
         let is_too_early = search.candidates().all(|it| it.manifest.taken_at_ms > until_ms);
-        let location = wanted.from.to_owned();
+        let location = search.wanted.from.to_owned();
         return Err(CliError::TimeNotCovered { location, time, ranges, is_too_early });
     }
     if !ranges.is_empty() {
@@ -77,99 +66,68 @@ pub(super) fn choose(
     Err(CliError::Repository(anyhow!(advice.join("\n"))))
 }
 
-fn attempt(search: &Search<'_>, base: &FoundBackup<'_>) -> Result<ChosenBackup, AttemptError> {
-    let Search { arguments, wanted, until_ms, .. } = *search;
-    let is_whole = arguments.table.is_none();
-    let is_same_cluster = wanted
-        .settings
-        .is_none_or(|settings| settings.cluster.id.as_str() == base.manifest.cluster);
-    let keeps_cluster = is_whole && is_same_cluster;
+fn attempt(
+    search: &Search<'_>,
+    base: &FoundBackup<'_>,
+    until_ms: u64,
+) -> Result<ChosenBackup, AttemptError> {
+    let keeps_cluster = replay::keeps_cluster(search, base);
     if keeps_cluster {
-        later::check_alone(search, base, None)?;
+        later::check_alone(search, base, until_ms, None)?;
     }
-    if is_whole {
-        check_target(search, base)?;
+    let Search { arguments, wanted, .. } = *search;
+    if arguments.all {
+        copy::check_owner(&base.location, &base.manifest, arguments, wanted.settings)?;
     }
+    copy::check_target(&base.location, &base.manifest, arguments, wanted.settings)?;
     let location = base.location.to_string_lossy();
     print_note(&plain(&format!("replaying {location} up to {}", rfc3339(until_ms))));
-    let (directory, replayed) = replay::run(search, base)?;
+    let backup = Replay::new(search, base)?.to_time(until_ms)?;
     if keeps_cluster {
-        later::copy_tokens(search, base, directory.path())?;
-    }
-    let destination = copy::destination(arguments, wanted.settings);
-    let mut backup = ChosenBackup::verify(&base.location, Some(directory), &destination)?;
-    if keeps_cluster {
-        later::check_alone(search, base, Some(&backup))?;
+        later::check_alone(search, base, until_ms, Some(&backup))?;
     }
     if arguments.all {
-        later::check_spaces(search, base, &backup.catalog)?;
+        later::check_spaces(search, base, until_ms, &backup.catalog)?;
     }
-    report(&replayed);
-    backup.replay_fields = fields(&replayed);
     Ok(backup)
 }
 
-/// Finds before the long work what the restore would refuse after it.
-fn check_target(search: &Search<'_>, base: &FoundBackup<'_>) -> Result<(), CliError> {
-    let arguments = search.arguments;
-    let settings = search.wanted.settings;
-    let destination = copy::destination(arguments, settings);
-    let refused = |error| copy::failure(&base.location, &destination, error);
-    if let Some(settings) = settings.filter(|_| !arguments.foreign) {
-        let owned = base.manifest.check_owner(settings.cluster.id.as_str(), settings.region.name);
-        owned.map_err(refused)?;
-    }
-    // A repeated --all accepts the result of its earlier run.
-    if arguments.all || source::is_url(&destination) {
-        return Ok(());
-    }
-    check_vacant(&destination).map_err(refused)
-}
-
 /// Tells what can be restored without an unreadable piece. An archive ends before a missing one.
-fn without_piece(search: &Search<'_>, base: &FoundBackup<'_>, piece: PieceName) -> Option<String> {
+fn without_piece(
+    search: &Search<'_>,
+    base: &FoundBackup<'_>,
+    piece: PieceName,
+    until_ms: u64,
+) -> Option<String> {
     let (holder, index) = search.series(base).find_map(|backup| {
         Some((backup, backup.pieces.chain().iter().position(|name| *name == piece)?))
     })?;
-    let until_ms = holder.manifest.until_ms(&holder.pieces.chain()[..index]);
-    let result = if until_ms >= search.until_ms || holder.folder != base.folder {
+    let end_ms = holder.manifest.until_ms(&holder.pieces.chain()[..index]);
+    let result = if end_ms >= until_ms || holder.folder != base.folder {
         "this time can be restored, but changes that arrived late may be missing".to_owned()
     } else {
         let taken_at = rfc3339(holder.manifest.taken_at_ms);
-        format!("that backup restores any time from {taken_at} to {}", rfc3339(until_ms))
+        format!("that backup restores any time from {taken_at} to {}", rfc3339(end_ms))
     };
     Some(plain(&format!("If you move {piece} out of {}, {result}.", holder.location.display())))
 }
 
-fn report(replayed: &Replayed) {
-    print_note(&format!("archived changes replayed: {}", replayed.changes));
-    if replayed.without_cause > 0 {
-        print_note(&format!(
-            "warning: changes left out because they depend on a later or missing one: {}",
-            replayed.without_cause
-        ));
+/// Returns the times that `backups` restore, with a line break before each range. The oldest must come first.
+fn describe<'a, 'b: 'a>(backups: impl Iterator<Item = &'a FoundBackup<'b>>) -> String {
+    let mut ranges = Vec::<(u64, u64)>::new();
+    for backup in backups {
+        let from_ms = backup.manifest.taken_at_ms;
+        match ranges.last_mut() {
+            Some((_, end_ms)) if from_ms <= *end_ms + 1 => *end_ms = backup.end_ms.max(*end_ms),
+            _ => ranges.push((from_ms, backup.end_ms)),
+        }
     }
-    for (member, heard_ms) in &replayed.unheard {
-        let since = heard_at(*heard_ms).map(|time| format!(" since {time}")).unwrap_or_default();
-        print_note(&format!(
-            "warning: the archive has not heard from {member}{since}, so its last writes may be missing"
-        ));
-    }
-}
-
-fn heard_at(heard_ms: u64) -> Option<String> {
-    (heard_ms > 0).then(|| rfc3339(heard_ms))
-}
-
-fn fields(replayed: &Replayed) -> Map<String, Value> {
-    let unheard = replayed
-        .unheard
-        .iter()
-        .map(|(member, heard_ms)| json!({"region": member.as_str(), "since": heard_at(*heard_ms)}));
-    Map::from_iter([
-        ("until".to_owned(), json!(rfc3339(replayed.manifest.taken_at_ms))),
-        ("replayed".to_owned(), json!(replayed.changes)),
-        ("without_cause".to_owned(), json!(replayed.without_cause)),
-        ("unheard".to_owned(), unheard.collect()),
-    ])
+    let line = |(from_ms, until_ms): (u64, u64)| {
+        if from_ms == until_ms {
+            format!("\n  only {}, without an archive", rfc3339(from_ms))
+        } else {
+            format!("\n  {} to {}", rfc3339(from_ms), rfc3339(until_ms))
+        }
+    };
+    ranges.into_iter().map(line).collect()
 }

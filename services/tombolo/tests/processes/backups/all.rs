@@ -172,6 +172,23 @@ fn each_space_comes_from_its_own_bucket_into_a_database() {
 }
 
 #[test]
+fn a_named_backup_comes_with_its_namesakes_also_with_latest() {
+    let root = tempfile::tempdir().unwrap();
+    let mut cluster = alone(root.path());
+    let a = cluster.at_mut("a");
+    let [eu] = create("eu", [a]);
+    fill(&eu, "eu");
+    let monday = root.path().join("2030/monday");
+    back_up_all(a, &monday).expect(0);
+    eu.put("people", "ann", "later");
+    back_up_all(a, &root.path().join("2030/tuesday")).expect(0);
+    a.kill_and_wipe();
+    assert_eq!(restore(a, &monday, &["--latest", "--all"]).code, 0);
+    a.start_and_catch_up();
+    check(a, "eu");
+}
+
+#[test]
 fn a_backup_from_before_the_last_join_is_not_restored() {
     let (mut cluster, root) = cluster_with_backups();
     let [eu, _] = create("eu", [cluster.at("a"), cluster.at("b")]);

@@ -18,7 +18,7 @@ use super::schedule::{
 use crate::state_transfer::{cluster_of_short_logs, has_caught_up, reconnect, write_many};
 use crate::support::{CliRun, LocalRegion, RegionClient, WriteLoad, WriteTally, eventually};
 
-fn use_archive(settings: &mut Settings) {
+pub(super) fn use_archive(settings: &mut Settings) {
     settings.backup.interval = Duration::from_secs(HOUR_S);
     settings.backup.archive_interval = Duration::from_secs(1);
 }
@@ -64,7 +64,7 @@ fn with_frames(names: impl Iterator<Item = String>) -> Vec<PieceName> {
     pieces
 }
 
-fn local_pieces(folder: &Path) -> Vec<PieceName> {
+pub(super) fn local_pieces(folder: &Path) -> Vec<PieceName> {
     let files = fs::read_dir(folder).unwrap();
     with_frames(files.map(|file| file.unwrap().file_name().into_string().unwrap()))
 }
@@ -74,7 +74,7 @@ fn uploaded_pieces(bucket: &FaultyBucket) -> Vec<PieceName> {
     with_frames(state.objects.keys().map(|key| key.split_once('/').unwrap().1.to_owned()))
 }
 
-fn newest(region: &LocalRegion, root: &Path) -> PathBuf {
+pub(super) fn newest(region: &LocalRegion, root: &Path) -> PathBuf {
     listed(region, root).pop().unwrap()
 }
 
@@ -134,7 +134,8 @@ fn a_gap_takes_a_backup_and_raises_the_alert_but_turning_the_archive_on_raises_n
     assert!(local_pieces(&folder).len() > pieces);
     a.start();
     a.kill_and_wipe();
-    configured(a, &["restore", "--from", folder.to_str().unwrap()]).expect(0);
+    let restored = configured(a, &["restore", "--from", folder.to_str().unwrap()]).expect_notes();
+    assert!(restored.errors.contains("this leaves out the archive"), "{restored:?}");
     a.start_and_catch_up();
     await_archived(a);
     eventually("the new backup succeeds", || last(a, "success") >= last(a, "failure"));

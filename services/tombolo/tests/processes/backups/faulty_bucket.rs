@@ -5,9 +5,12 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
+use std::time::Duration;
 
-use base64::prelude::{BASE64_STANDARD, Engine as _};
+use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine as _};
 use md5::{Digest as _, Md5};
+
+use crate::support::eventually;
 
 #[derive(Clone, Copy)]
 pub(super) enum S3Fault {
@@ -16,6 +19,8 @@ pub(super) enum S3Fault {
     Cut,
     /// No answer comes.
     Stall,
+    /// The answer waits until a request that fits this pattern has come.
+    After(&'static str),
 }
 
 pub(super) const ALWAYS: usize = usize::MAX;
@@ -33,6 +38,10 @@ pub(super) struct BucketState {
     pub(super) lacks_md5: bool,
     /// Whether a missing object gets 403, as it does for keys that may not list.
     pub(super) denies_missing: bool,
+    /// The time that each request takes.
+    pub(super) latency: Duration,
+    /// Whether a listing has pages of 1,000 entries, as in S3.
+    pub(super) has_full_pages: bool,
     heads: Vec<String>,
 }
 
@@ -80,6 +89,7 @@ fn header<'a>(head: &'a str, name: &str) -> Option<&'a str> {
     head.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
 }
 
+#[expect(clippy::disallowed_methods, reason = "a distant bucket takes time")]
 fn serve(mut socket: &TcpStream, state: &Mutex<BucketState>) -> io::Result<()> {
     let mut reader = BufReader::new(socket);
     let mut head = String::new();
@@ -91,10 +101,15 @@ fn serve(mut socket: &TcpStream, state: &Mutex<BucketState>) -> io::Result<()> {
     let mut body = vec![0; header(&head, "content-length").unwrap_or("0").parse().unwrap()];
     reader.read_exact(&mut body)?;
     let fault = state.lock().unwrap().fault_of(&head);
+    let latency = state.lock().unwrap().latency;
+    thread::sleep(latency);
+    if let Some(S3Fault::After(pattern)) = fault {
+        eventually(pattern, || state.lock().unwrap().heads.iter().any(|it| fits(it, pattern)));
+    }
     let mut answer = match fault {
         Some(S3Fault::Stall) => return reader.read_exact(&mut [0]),
         Some(S3Fault::Answer(status, code)) => refusal(status, code),
-        Some(S3Fault::Cut) | None => state.lock().unwrap().perform(&head, body),
+        Some(S3Fault::Cut | S3Fault::After(_)) | None => state.lock().unwrap().perform(&head, body),
     };
     if let Some(S3Fault::Cut) = fault {
         answer.pop();
@@ -197,14 +212,14 @@ impl BucketState {
             })
         };
         let entries = self.objects.iter().filter_map(|(key, object)| entry(key, object.len()));
-        // A token spells the last entry of its page in digits, so deletions meanwhile hide nothing.
-        let token = |entry: &str| {
-            entry.bytes().map(|byte| format!("{byte:03}")).collect::<Vec<_>>().concat()
-        };
-        let after = query.get("continuation-token").cloned().unwrap_or_default();
-        let entries: BTreeSet<_> = entries.filter(|entry| token(entry) > after).collect();
-        let page: Vec<_> = entries.into_iter().take(PAGE_ENTRIES).collect();
-        let next = page.get(PAGE_ENTRIES - 1).map_or_else(String::new, |last| {
+        // A token spells the last entry of its page, so deletions meanwhile hide nothing.
+        let token = |entry: &str| BASE64_URL_SAFE_NO_PAD.encode(entry);
+        let after = query.get("continuation-token").map_or("", String::as_str);
+        let after = BASE64_URL_SAFE_NO_PAD.decode(after).unwrap();
+        let entries: BTreeSet<_> = entries.filter(|entry| entry.as_bytes() > &*after).collect();
+        let page_entries = if self.has_full_pages { 1_000 } else { PAGE_ENTRIES };
+        let page: Vec<_> = entries.into_iter().take(page_entries).collect();
+        let next = page.get(page_entries - 1).map_or_else(String::new, |last| {
             format!("<NextContinuationToken>{}</NextContinuationToken>", token(last))
         });
         answer(200, "", format!("<Result>{}{next}</Result>", page.concat()).as_bytes())

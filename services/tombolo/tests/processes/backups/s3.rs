@@ -11,21 +11,21 @@ use super::schedule::{
     HOUR_S, alone, configured, last, listed, restart_with_interval, wait_for_backups,
 };
 use crate::support::{
-    HttpClient, HttpReply, Process, WAIT_TIMEOUT, eventually, free_address, loopback,
+    HttpClient, HttpReply, LocalRegion, Process, WAIT_TIMEOUT, eventually, free_address, loopback,
 };
 
-const URL: &str = "s3://bucket/shop";
+pub(super) const URL: &str = "s3://bucket/shop";
 const SECRET: &str = "the-right-secret";
 
 /// A server on loopback that checks signatures.
-struct Seaweed {
+pub(super) struct Seaweed {
     _process: Process,
     s3_port: u16,
     filer_port: u16,
 }
 
 impl Seaweed {
-    fn start(folder: &Path) -> Self {
+    pub(super) fn start(folder: &Path) -> Self {
         let version = Command::new("weed").arg("version").output();
         assert!(version.is_ok(), "install SeaweedFS: `weed` is not on the PATH");
         let keys = json!({"accessKey": "tombolo", "secretKey": SECRET});
@@ -63,13 +63,30 @@ impl Seaweed {
         server
     }
 
+    /// Lets `region` upload to this server, with the keys in the file `credentials`.
+    pub(super) fn attach(&self, region: &LocalRegion, credentials: &Path) {
+        set_secret(credentials, SECRET);
+        region.change_settings(&|settings| {
+            settings.backup.interval = Duration::from_secs(HOUR_S);
+            settings.backup.s3_url = Some(URL.parse().unwrap());
+            settings.backup.s3_endpoint =
+                Some(format!("http://127.0.0.1:{}", self.s3_port).parse().unwrap());
+            settings.backup.s3_credentials_file = Some(credentials.to_owned());
+        });
+    }
+
     /// Reaches a file of the bucket without S3.
-    fn file(&self, method: &str, path: &str, body: &[u8]) -> HttpReply {
+    pub(super) fn file(&self, method: &str, path: &str, body: &[u8]) -> HttpReply {
         let mut filer = HttpClient::new(loopback(self.filer_port));
         // A new server creates its volumes only after 15 seconds.
         filer.answer_timeout = 2 * WAIT_TIMEOUT;
         filer.send(method, &format!("/buckets/bucket/{path}"), &[], body).unwrap()
     }
+}
+
+fn set_secret(credentials: &Path, secret: &str) {
+    let text = format!("[default]\naws_access_key_id=tombolo\naws_secret_access_key={secret}");
+    fs::write(credentials, text).unwrap();
 }
 
 #[test]
@@ -88,26 +105,16 @@ fn backups_are_uploaded_pruned_and_restored_from_a_bucket() {
     let large = "x".repeat(1_000_000);
     (0..10).for_each(|key| a.put("large", &key.to_string(), &*large));
     let credentials = folder.path().join("credentials");
-    let set_secret = |secret| {
-        let text = format!("[default]\naws_access_key_id=tombolo\naws_secret_access_key={secret}");
-        fs::write(&credentials, text).unwrap();
-    };
-    a.change_settings(&|settings| {
-        settings.backup.interval = Duration::from_secs(HOUR_S);
-        settings.backup.s3_url = Some(URL.parse().unwrap());
-        settings.backup.s3_endpoint =
-            Some(format!("http://127.0.0.1:{}", server.s3_port).parse().unwrap());
-        settings.backup.s3_credentials_file = Some(credentials.clone());
-    });
+    server.attach(a, &credentials);
 
     // A refused upload is a failed backup. The retry uploads the same copy.
-    set_secret("a-wrong-secret");
+    set_secret(&credentials, "a-wrong-secret");
     restart_with_interval(a, HOUR_S);
     eventually("the upload fails", || {
         last(a, "failure").is_some() && a.log().contains("SignatureDoesNotMatch")
     });
     assert_eq!(last(a, "success"), None);
-    set_secret(SECRET);
+    set_secret(&credentials, SECRET);
     eventually("a retry succeeds", || last(a, "success").is_some());
     let local = listed(a, &root);
     let first = listed(a, URL);

@@ -7,18 +7,18 @@ use serde_json::{Value, json};
 use tombolo_harness::postgres::Server;
 
 use super::archiver::{archive_in, await_archived};
-use super::back_up;
 use super::faults::attach_bucket;
 use super::faulty_bucket::S3Fault;
 use super::schedule::{alone, configured};
+use super::{back_up, cluster_with_backups};
 use crate::spaces::{await_ready, create, listed};
 use crate::support::{
     CliRun, Distance, LocalCluster, LocalRegion, RegionClient, column, copy_directory, eventually,
-    item,
+    home_at, item, led_by,
 };
 
 /// Writes an item of `notes`, and returns its `written_at`.
-fn write(region: &RegionClient, key: &str, value: i64) -> String {
+pub(super) fn write(region: &RegionClient, key: &str, value: i64) -> String {
     region.put("notes", key, value);
     region.get(&item("notes", key))["written_at"].as_str().unwrap().to_owned()
 }
@@ -113,7 +113,7 @@ fn a_restore_to_a_time_repeats_failed_downloads_from_a_bucket() {
 }
 
 /// Three regions with the table `notes`, of which only the `archiving` ones have an archive.
-fn cluster_with_archive(root: &Path, archiving: &[&str]) -> LocalCluster {
+pub(super) fn cluster_with_archive(root: &Path, archiving: &[&str]) -> LocalCluster {
     let cluster = LocalCluster::start_with(Distance::None, &|settings| {
         if archiving.contains(&settings.region.name.as_str()) {
             archive_in(root, settings);
@@ -232,6 +232,72 @@ fn a_cluster_returns_under_a_new_id_with_the_spaces_of_that_time() {
     assert_eq!(a.value("notes", "k"), 1);
     assert_eq!(await_ready(a, "eu").value("notes", "k"), 1);
     assert_eq!(listed(a, "later"), json!(null));
+}
+
+/// Returns the acting home of `table`, and the declared one.
+fn homes(region: &RegionClient, table: &str) -> Value {
+    let table = region.get(&format!("/v1/tables/{table}"));
+    json!([table["strategy"]["home"], table["declared_home"]])
+}
+
+#[test]
+fn a_table_of_a_space_keeps_its_declared_home() {
+    let root = tempfile::tempdir().unwrap();
+    let from = root.path().to_str().unwrap();
+    let mut cluster = cluster_with_archive(root.path(), &["a"]);
+    let [a, b, c] = cluster.all();
+    let [eu, _] = create("eu", [a, b]);
+    let all_regions = ["spaces", "alter", "eu", "--regions=a,b,c"];
+    assert_eq!(CliRun::at(a, &all_regions).code, 0);
+    await_ready(c, "eu");
+    // One table stays at a founder of the space. The other is away from a region that has joined it.
+    eu.define_with("stays", "register", &home_at("b", "async"));
+    eu.define_with("away", "register", &home_at("c", "async"));
+    CliRun::at(a, &["failover", "away", "--to", "b", "--space", "eu"]).expect(0);
+    let time = await_archived(&eu);
+    await_archives(a, from, 2, &time);
+    restore(a, from, &time, &["--space", "eu", "--table", "away", "--as", "copy"]).expect_notes();
+    assert_eq!(homes(&eu, "copy"), json!(["c", "c"]));
+
+    for region in cluster.processes() {
+        region.kill_and_wipe();
+        region.change_settings(&|settings| settings.cluster.id = "before".parse().unwrap());
+    }
+    restore(cluster.at("a"), from, &time, &["--all", "--foreign"]).expect_notes();
+    cluster.start_together(&["a", "b", "c"]);
+    cluster.wait_settled();
+    let a = cluster.at("a");
+    let eu = await_ready(a, "eu");
+    let both = || ["stays", "away"].map(|table| homes(&eu, table));
+    eventually("the only member takes over", || both() == [json!(["a", "a"]), json!(["a", "a"])]);
+    assert_eq!(CliRun::at(a, &all_regions).code, 0);
+    assert_eq!(both(), [json!(["a", "b"]), json!(["a", "c"])]);
+}
+
+#[test]
+fn a_new_cluster_from_the_time_of_an_outage_takes_writes() {
+    let (mut cluster, root) = cluster_with_backups();
+    cluster.at("a").define_with("orders", "register", &led_by("a", "semi_sync"));
+    cluster.at("a").put("orders", "before", 1);
+    cluster.converge();
+    cluster.at_mut("a").kill_and_wipe();
+    let c = cluster.at("c");
+    eventually("the table fails over", || {
+        c.call("PUT", &item("orders", "during"), Some(&json!(2))).status < 300
+    });
+    eventually("c has the write", || c.call("GET", &item("orders", "during"), None).status == 200);
+    let backup = root.path().join("outage");
+    back_up(c, &backup);
+    assert_eq!(c.get("/v1/tables/orders")["deposed"], json!(["a"]));
+
+    let a = cluster.at_mut("a");
+    move_to_new_cluster(a);
+    configured(a, &["restore", "--from", backup.to_str().unwrap(), "--foreign"]).expect(0);
+    a.start_and_catch_up();
+    eventually("the deposed region takes over", || {
+        a.call("PUT", &item("orders", "after"), Some(&json!(3))).status < 300
+    });
+    assert_eq!(a.value("orders", "during"), 2);
 }
 
 #[test]

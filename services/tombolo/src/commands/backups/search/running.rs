@@ -13,19 +13,16 @@ use crate::failure::CliError;
 
 /// The facts on the running cluster that the caller's token may read.
 #[derive(Debug, Default)]
-pub(in crate::commands::backups) struct RunningCluster {
+pub(crate) struct RunningCluster {
     /// Its `cluster.id`.
-    pub(in crate::commands::backups) id: Option<String>,
+    pub(crate) id: Option<String>,
     /// The names of its spaces, by their ids.
     pub(super) names: BTreeMap<String, String>,
 }
 
 impl RunningCluster {
     /// Asks only for the search for a table in a space.
-    pub(in crate::commands::backups) fn ask(
-        cx: &CommandContext<'_>,
-        arguments: &Restore,
-    ) -> Result<Self, CliError> {
+    pub(crate) fn ask(cx: &CommandContext<'_>, arguments: &Restore) -> Result<Self, CliError> {
         let mut cluster = Self::default();
         if !arguments.searches() || arguments.table.is_none() || cx.options.space().is_none() {
             return Ok(cluster);

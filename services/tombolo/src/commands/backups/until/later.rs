@@ -1,22 +1,16 @@
-//! A restore takes the data back in time, but not the decisions since then on members, tokens and residency.
+//! A restore takes the data back in time, but not the decisions since then on members and residency.
 //!
 //! Only the backups in the folder tell of those decisions, because all regions may be lost.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::Path;
 
 use anyhow::anyhow;
-use tombolo_api::rfc3339;
 use tombolo_replication::Catalog;
 use tombolo_server::backups::{BackupFault, RetryTime};
-use tombolo_storage::backup::TOKEN_FILE;
 
-use super::search::{FoundBackup, Search};
-use super::{AttemptError, replay};
-use crate::commands::backups::choice::ChosenBackup;
+use crate::commands::backups::choice::{AttemptError, ChosenBackup};
 use crate::commands::backups::placement;
-use crate::commands::export::temporary;
+use crate::commands::backups::search::{FoundBackup, Search};
 use crate::failure::CliError;
 use crate::output::{plain, print_note};
 
@@ -25,10 +19,10 @@ use crate::output::{plain, print_note};
 pub(super) fn check_alone(
     search: &Search<'_>,
     base: &FoundBackup<'_>,
+    until_ms: u64,
     result: Option<&ChosenBackup>,
 ) -> Result<(), AttemptError> {
-    let until_ms = search.until_ms;
-    let since = || search.beside(base).filter(|backup| backup.until_ms() >= until_ms);
+    let since = || search.beside(base).filter(|backup| backup.end_ms >= until_ms);
     let mut regions: BTreeSet<_> = since().map(|backup| backup.manifest.author.region).collect();
     let members = result.and_then(|result| result.catalog.members());
     regions.extend(members.iter().flat_map(|members| members.listed()).map(|it| it.region));
@@ -36,7 +30,7 @@ pub(super) fn check_alone(
     let removed: BTreeSet<_> = removed.map(|it| it.region).collect();
     for backup in search.series(base) {
         // An archive remembers a member that was removed before the time.
-        for (member, heard_ms) in replay::archived(backup, &backup.pieces).heard_ms()? {
+        for (member, heard_ms) in backup.archived().last_state()?.heard_ms {
             let has_stayed = result.is_some() && !removed.contains(&member);
             if has_stayed || heard_ms.max(backup.manifest.taken_at_ms) >= until_ms {
                 regions.insert(member);
@@ -57,34 +51,18 @@ pub(super) fn check_alone(
     Err(CliError::NeedsNewCluster { cluster, members }.into())
 }
 
-/// Adds the tokens of the newest backup to the backup in `directory`. An older one would lack revocations.
-pub(super) fn copy_tokens(
-    search: &Search<'_>,
-    base: &FoundBackup<'_>,
-    directory: &Path,
-) -> Result<(), CliError> {
-    let newest = search.beside(base).last().unwrap_or(base);
-    let tokens = search.repository.tokens(&newest.folder);
-    let tokens = tokens.map_err(|fault| CliError::Repository(fault.into()))?;
-    let Some(tokens) = tokens else { return Ok(()) };
-    print_note(&format!(
-        "the access tokens are those of the newest backup, of {}; repeat any later revocation",
-        rfc3339(newest.manifest.taken_at_ms)
-    ));
-    fs::write(directory.join(TOKEN_FILE), tokens).map_err(temporary)
-}
-
 /// Refuses to return a space of `catalog` to a region that has left it since, and names those that were dropped.
 pub(super) fn check_spaces(
     search: &Search<'_>,
     base: &FoundBackup<'_>,
+    until_ms: u64,
     catalog: &Catalog,
 ) -> Result<(), CliError> {
     let spaces = catalog.spaces();
     let settings = search.wanted.settings.filter(|_| spaces.live().next().is_some());
     let Some(region) = settings.map(|settings| settings.region.name) else { return Ok(()) };
     let mut lists = Vec::new();
-    for backup in search.beside(base).filter(|backup| backup.until_ms() >= search.until_ms) {
+    for backup in search.beside(base).filter(|backup| backup.end_ms >= until_ms) {
         match search.repository.placement(&backup.folder, RetryTime::Long) {
             Ok(placement) => lists.extend(placement.map(|placement| placement.residency)),
             Err(outage @ BackupFault::Unavailable { .. }) => {
