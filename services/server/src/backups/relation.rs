@@ -65,9 +65,8 @@ fn archived_vector(
     manifest: BackupManifest,
 ) -> io::Result<VersionVector> {
     let pieces = FolderPieces::list(repository, folder)?;
-    match (ArchivedBackup { manifest, pieces: pieces.chain().to_vec(), source: &pieces })
-        .last_state()
-    {
+    let backup = ArchivedBackup { manifest, pieces: pieces.chain().to_vec(), source: &pieces };
+    match backup.last_state() {
         Ok(state) => Ok(state.vector),
         Err(ReplayError::Piece { source, .. }) => Err(source),
         Err(other) => Err(io::Error::other(other)),

@@ -26,10 +26,36 @@ pub(super) struct UploadedPieces {
     count: usize,
     /// The empty ones, oldest first.
     empty: Vec<PieceName>,
-    /// The number of uploads since the listing.
-    since_listing: u32,
-    /// The same since the last check of the backup.
-    since_check: u32,
+    checks: CheckSchedule,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum BucketCheck {
+    /// Read the backup's manifest, and the start of its state file.
+    Backup,
+    /// List all its files.
+    Listing,
+}
+
+/// Counts the uploads since a listing.
+#[derive(Debug, Default)]
+struct CheckSchedule {
+    uploads: u32,
+    checked_at: u32,
+}
+
+impl CheckSchedule {
+    fn take_due(&mut self) -> Option<BucketCheck> {
+        if self.uploads - self.checked_at < PIECES_PER_CHECK && self.uploads < PIECES_PER_LISTING {
+            return None;
+        }
+        self.checked_at = self.uploads;
+        Some(if self.uploads < PIECES_PER_LISTING {
+            BucketCheck::Backup
+        } else {
+            BucketCheck::Listing
+        })
+    }
 }
 
 impl OpenArchive {
@@ -39,8 +65,12 @@ impl OpenArchive {
         if !self.is_uploading() {
             return Ok(());
         }
-        if known.as_mut().is_none_or(|uploaded| self.needs_listing(uploaded, bucket)) {
-            *known = None;
+        known.take_if(|uploaded| match uploaded.checks.take_due() {
+            Some(BucketCheck::Listing) => true,
+            Some(BucketCheck::Backup) => self.may_be_lost(bucket),
+            None => false,
+        });
+        if known.is_none() {
             *known = self.list_uploaded(bucket)?;
         }
         let Some(mut uploaded) = known.take() else { return Ok(()) };
@@ -61,8 +91,7 @@ impl OpenArchive {
             };
             bucket.upload_piece(&file, &self.folder, name)?;
             self.progress().uploaded_ms = Some(name.closed_ms);
-            uploaded.since_listing += 1;
-            uploaded.since_check += 1;
+            uploaded.checks.uploads += 1;
             if name.is_empty() {
                 uploaded.empty.push(name);
             } else {
@@ -79,16 +108,13 @@ impl OpenArchive {
         progress.phase != ArchivePhase::Closed && !progress.pieces.is_empty()
     }
 
-    fn needs_listing(&self, uploaded: &mut UploadedPieces, bucket: &Bucket) -> bool {
-        if uploaded.since_listing >= PIECES_PER_LISTING {
-            return true;
-        }
-        if uploaded.since_check < PIECES_PER_CHECK || !self.progress().is_finished {
-            return false;
-        }
-        uploaded.since_check = 0;
-        let manifest = bucket.manifest(&self.folder, RetryTime::Brief);
-        manifest.and_then(|manifest| bucket.check_files(&self.folder, &manifest)).is_err()
+    fn may_be_lost(&self, bucket: &Bucket) -> bool {
+        let is_finished = self.progress().is_finished;
+        let read = || {
+            let manifest = bucket.manifest(&self.folder, RetryTime::Brief)?;
+            bucket.check_files(&self.folder, &manifest)
+        };
+        is_finished && read().is_err()
     }
 
     /// Returns `None` if the local pieces do not continue what the bucket has.
@@ -113,7 +139,7 @@ impl OpenArchive {
             return Ok(None);
         }
         let count = chain.iter().filter(|name| !name.is_empty()).count();
-        Ok(Some(UploadedPieces { count, empty, since_listing: 0, since_check: 0 }))
+        Ok(Some(UploadedPieces { count, empty, checks: CheckSchedule::default() }))
     }
 
     fn delete_replaced(
@@ -142,5 +168,22 @@ impl OpenArchive {
         let mut progress = self.progress();
         progress.end(Some(gap));
         progress.pieces.clear();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_backup_is_checked_every_30_pieces_and_the_bucket_is_listed_after_360() {
+        let mut checks = CheckSchedule::default();
+        let mut due = Vec::new();
+        for uploads in 1..=360 {
+            checks.uploads = uploads;
+            due.extend(checks.take_due().map(|check| (uploads, check)));
+        }
+        assert_eq!(due.pop(), Some((360, BucketCheck::Listing)));
+        assert_eq!(due, (1..12).map(|nth| (30 * nth, BucketCheck::Backup)).collect::<Vec<_>>());
     }
 }

@@ -232,6 +232,25 @@ fn an_outage_of_the_bucket_stops_no_local_piece_and_leaves_no_hole() {
 }
 
 #[test]
+fn the_next_listing_uploads_a_deleted_piece_again() {
+    let [root, keys] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let mut cluster = alone(root.path());
+    let a = cluster.at_mut("a");
+    let bucket = attach_bucket(a, keys.path());
+    restart_with_archive(a);
+    for value in 2..4 {
+        a.put("notes", "k", value);
+        await_archived(a);
+    }
+    let first = uploaded_pieces(&bucket)[0];
+    bucket.state().objects.retain(|key, _| !key.ends_with(&first.to_string()));
+    // A failure causes a listing at once.
+    bucket.fail("PUT changes.", Answer(403, "AccessDenied"), 1);
+    eventually("the piece is back", || uploaded_pieces(&bucket).contains(&first));
+    assert_eq!(archive(a)["gap_at"], Value::Null);
+}
+
+#[test]
 fn a_large_piece_is_uploaded_in_parts() {
     let [root, keys] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let mut cluster = alone(root.path());

@@ -5,7 +5,6 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
-use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine as _};
 use md5::{Digest as _, Md5};
@@ -38,8 +37,6 @@ pub(super) struct BucketState {
     pub(super) lacks_md5: bool,
     /// Whether a missing object gets 403, as it does for keys that may not list.
     pub(super) denies_missing: bool,
-    /// The time that each request takes.
-    pub(super) latency: Duration,
     /// Whether a listing has pages of 1,000 entries, as in S3.
     pub(super) has_full_pages: bool,
     heads: Vec<String>,
@@ -89,7 +86,6 @@ fn header<'a>(head: &'a str, name: &str) -> Option<&'a str> {
     head.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
 }
 
-#[expect(clippy::disallowed_methods, reason = "a distant bucket takes time")]
 fn serve(mut socket: &TcpStream, state: &Mutex<BucketState>) -> io::Result<()> {
     let mut reader = BufReader::new(socket);
     let mut head = String::new();
@@ -101,8 +97,6 @@ fn serve(mut socket: &TcpStream, state: &Mutex<BucketState>) -> io::Result<()> {
     let mut body = vec![0; header(&head, "content-length").unwrap_or("0").parse().unwrap()];
     reader.read_exact(&mut body)?;
     let fault = state.lock().unwrap().fault_of(&head);
-    let latency = state.lock().unwrap().latency;
-    thread::sleep(latency);
     if let Some(S3Fault::After(pattern)) = fault {
         eventually(pattern, || state.lock().unwrap().heads.iter().any(|it| fits(it, pattern)));
     }

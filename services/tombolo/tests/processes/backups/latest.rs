@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use rustix::process::Signal;
 use serde_json::json;
+use tombolo_api::rfc3339;
 use tombolo_storage::backup::archive::PieceName;
 
 use super::archiver::{archive, archive_in, await_archived, local_pieces, newest};
@@ -86,8 +87,10 @@ fn a_restore_ends_before_a_corrupt_or_missing_piece_and_names_it() {
     let mut cluster = archiving(root, &["one", "two", "three"]);
     let a = cluster.at_mut("a");
     let backup = newest(a, root);
+    let written_at = a.get(&item("notes", "two"))["written_at"].as_str().unwrap().to_owned();
     a.kill();
-    let [.., two, _] = local_pieces(&backup)[..] else { panic!("each key has a piece") };
+    let is_early = |piece: &PieceName| rfc3339(piece.earliest_ms.unwrap()) <= written_at;
+    let two = local_pieces(&backup).into_iter().rfind(is_early).unwrap();
     let file = backup.join(two.to_string());
 
     // All its changes can be read. Only the hash at its end is wrong.
@@ -113,11 +116,13 @@ fn a_bucket_may_refuse_the_last_piece_and_a_missing_manifest() {
     a.restart();
     await_archived(a);
     a.stop();
-    bucket.fail("GET .empty", Answer(403, "InvalidObjectState"), ALWAYS);
+    let piece = |key: &String| PieceName::parse(key.split_once('/')?.1);
+    let last = bucket.state().objects.keys().filter_map(piece).max().unwrap();
+    bucket.fail(&format!("GET {last}"), Answer(403, "InvalidObjectState"), ALWAYS);
     bucket.fail("GET /bucket/manifest", Answer(403, "Forbidden"), ALWAYS);
     let restored = restore_latest(a, URL).expect(4);
     assert_eq!(restored.json()["items"], 2);
-    assert_says(&restored, ".empty cannot be read");
+    assert_says(&restored, &format!("{last} cannot be read"));
 }
 
 #[test]

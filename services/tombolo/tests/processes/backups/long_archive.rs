@@ -12,11 +12,14 @@ use tombolo_replication::{Consistency, ItemKey, Key, Strategy, TableId, TableNam
 use tombolo_resolvers::ResolverKind;
 use tombolo_settings::Settings;
 use tombolo_storage::disk::RealDisk;
+use tombolo_wan::{LinkShape, Wan, WanPlan};
 
 use super::faults::{URL, attach_bucket, restore_latest};
 use super::faulty_bucket::S3Fault;
 use crate::support::LocalCluster;
 
+/// The time of a request to the bucket. That closes each connection, so a request takes two round trips.
+const REQUEST_TIME: Duration = Duration::from_millis(50);
 /// The most writes that wait for the region at the same time.
 const WRITES_IN_FLIGHT: usize = 500;
 
@@ -113,7 +116,12 @@ fn the_pieces_of_a_distant_bucket_are_fetched_several_at_a_time() {
         let key = format!("backup/{}", file.file_name().display());
         bucket.state().objects.insert(key, fs::read(file.path()).unwrap());
     }
-    bucket.state().latency = Duration::from_millis(50);
+    let address = bucket.endpoint.strip_prefix("http://").unwrap().parse().unwrap();
+    let places = WanPlan::new(0).place("a", a.api).place("bucket", address);
+    let wan =
+        Wan::start(&places.link("a", "bucket", LinkShape::with_delay(REQUEST_TIME / 4))).unwrap();
+    let endpoint = format!("http://{}", wan.address("a", "bucket").unwrap());
+    a.change_settings(&|settings| settings.backup.s3_endpoint = Some(endpoint.parse().unwrap()));
     bucket.state().has_full_pages = true;
     bucket.fail("GET /changes.00000000.", S3Fault::After("GET /changes.00000009."), 1);
     bucket.fail("GET /changes.00000040.", S3Fault::Answer(503, "SlowDown"), 1);

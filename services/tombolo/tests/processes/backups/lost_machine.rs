@@ -11,7 +11,7 @@ use super::archiver::{archive, await_archived, use_archive};
 use super::s3::{Seaweed, URL};
 use super::schedule::{alone, configured, listed};
 use crate::spaces::{await_ready, create};
-use crate::support::{CliRun, LocalRegion, column, eventually};
+use crate::support::{CliRun, LocalRegion, RegionClient, column, eventually};
 
 /// Archives `default` and a later space `eu` to a new server, whose files are in `folder`.
 fn archive_to_bucket(region: &mut LocalRegion, folder: &Path) -> Seaweed {
@@ -27,6 +27,18 @@ fn archive_to_bucket(region: &mut LocalRegion, folder: &Path) -> Seaweed {
     region.restart();
     await_archived(region);
     server
+}
+
+/// Creates the space `eu`, and waits for the extra backups that follow.
+fn create_space(region: &LocalRegion) -> RegionClient {
+    let [eu] = create("eu", [region]);
+    for space in [region, &eu] {
+        eventually("the list is backed up", || {
+            space.describe()["backup_placement"]["is_backed_up"] == true
+        });
+        await_archived(space);
+    }
+    eu
 }
 
 fn lose_machine(region: &mut LocalRegion, backups: &Path) {
@@ -50,8 +62,7 @@ fn every_uploaded_write_of_every_space_returns_also_into_a_database() {
     let mut cluster = alone(root.path());
     let a = cluster.at_mut("a");
     let _server = archive_to_bucket(a, folder.path());
-    let [eu] = create("eu", [a]);
-    await_archived(&eu);
+    let eu = create_space(a);
     eu.define("people", "register");
     eu.put("people", "ann", 1);
     a.put("notes", "k", 2);
@@ -82,8 +93,7 @@ fn eight_empty_starts_remove_no_backup_and_hide_none() {
     let a = cluster.at_mut("a");
     let server = archive_to_bucket(a, folder.path());
     // An empty start lacks this space, but its list must not count as a newer one.
-    let [eu] = create("eu", [a]);
-    await_archived(&eu);
+    create_space(a);
     a.put("notes", "k", 2);
     await_archived(a);
     let real = listed(a, URL);
