@@ -4,7 +4,9 @@ import json
 import pathlib
 import re
 import shlex
+import ssl
 import subprocess
+import urllib.request
 from typing import Any
 
 from upgrade.assertions import Failure
@@ -90,6 +92,24 @@ class Release:
     def write(self, value: int, copies: int = 1) -> None:
         self.tombolo("tables define t --type register")
         self.tombolo(f"put t k {value} -w {copies}")
+
+    def wait_archived(self) -> None:
+        """Waits until the archive has all earlier writes, in the bucket if there is one."""
+        tls = ssl.create_default_context(cafile=self.admin / "ca.pem")
+        token = (self.admin / "token").read_text().strip()
+        url = f"https://127.0.0.1:{self.api_port}/v1/region"
+        request = urllib.request.Request(url, headers={"Authorization": f"Bearer {token}"})
+
+        def report() -> Any:
+            with urllib.request.urlopen(request, context=tls) as answer:
+                return json.load(answer)
+
+        def wait_past(time: str) -> str:
+            self.kubelet.until("the archive goes on", lambda: (report()["backup_archive"]["until"] or "") > time)
+            return str(report()["backup_archive"]["until"])
+
+        # The first piece may have picked its view just before that time.
+        wait_past(wait_past(report()["clock"]))
 
     def read(self) -> Any:
         return json.loads(self.tombolo("get t k -o json"))["value"]

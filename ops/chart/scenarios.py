@@ -138,8 +138,9 @@ def files(kubelet: Kubelet) -> None:
     expect("Redis's answer", run(*redis, "-a", token, "PING"), "PONG\n")
     expect("Redis's answer without a token", run(*redis, "GET", "k").split()[0], "NOAUTH")
     kubelet.until("the backup is uploaded", lambda: "scheduled backup finished" in pod.log())
-    # Only the archive has this write. A stop adds its last piece.
+    # Only the archive has this write.
     region.write(2)
+    region.wait_archived()
 
     region.upgrade(restore={"from": BACKUPS, "latest": True}, stopPauseSeconds=0)
     expect_job_waits()
@@ -152,6 +153,10 @@ def files(kubelet: Kubelet) -> None:
     region.upgrade(storage={"directory": ""})
     region.wait_ready()
     expect("the item in the former directory", region.read(), 2)
+    # The first wait ends after the backup that may follow the restore, so again only an archive has the write.
+    region.wait_archived()
+    region.write(4)
+    region.wait_archived()
 
     region.uninstall()
     claims = f"{CORE}/persistentvolumeclaims"
@@ -166,7 +171,7 @@ def files(kubelet: Kubelet) -> None:
     )
     expect_exit(region.wait_job(), 0)
     region.start_after_restore()
-    expect("the item from the bucket", region.read(), 1)
+    expect("the item from the bucket", region.read(), 4)
     expect("the eviction of a single pod", evict("one-0"), 201)
     region.uninstall()
     expect("the volume's deletion", call("GET", f"{claims}/data-one-0")["metadata"].get("deletionTimestamp"), None)
