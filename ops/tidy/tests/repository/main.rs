@@ -4,4 +4,5 @@ mod checks;
 mod dependencies;
 mod documents;
 mod restored_builds;
+mod runner;
 mod sources;
