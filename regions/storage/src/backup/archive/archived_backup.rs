@@ -52,7 +52,7 @@ impl core::fmt::Debug for ArchivedBackup<'_> {
     }
 }
 
-/// What a region held at its backup, or at the end of a piece.
+/// The state of a region at its backup, or at the end of a piece.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ArchivedState {
     /// The region and its incarnation.

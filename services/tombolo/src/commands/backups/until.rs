@@ -33,7 +33,8 @@ pub(super) fn choose(search: &mut Search<'_>, until_ms: u64) -> Result<ChosenBac
         search.check_one_history(&covering)?;
         let Some(&newest) = covering.first() else { break };
         let regions = RegionsAtTime::read(search, newest, until_ms)?;
-        let base = covering.into_iter().find(|it| regions.have_reached(it)).unwrap_or(newest);
+        let base =
+            covering.into_iter().min_by_key(|it| regions.count_ahead_of(it)).unwrap_or(newest);
         match attempt(search, base, until_ms) {
             Ok(mut backup) => {
                 search.note_rest();

@@ -306,7 +306,7 @@ fn the_archive_of_a_cut_off_region_never_wins_silently() {
         path
     };
     let of_a = copy_of(&of_a, a);
-    await_archived(c);
+    let after_end_of_a = await_archived(c);
     let of_c = copy_of(&of_c, c);
     let root = copy.path();
     a.wait_leader(&["c"]);
@@ -323,6 +323,18 @@ fn the_archive_of_a_cut_off_region_never_wins_silently() {
     let latest = restore_in_place(a, root, &foreign).expect(4);
     assert_eq!(latest.json()["items"], 0);
     assert_says(&latest, &format!("{} has other changes", of_a.display()));
+
+    let late = restore(a, text(root), &after_end_of_a, &["--table", "notes", "--as", "late"]);
+    assert_says(&late.expect(4), &format!("{} has more changes of a", of_a.display()));
+
+    let is_late = |piece: &PieceName| rfc3339(piece.closed_ms) >= time;
+    let piece = local_pieces(&of_a).into_iter().find(is_late).unwrap();
+    let file = of_a.join(piece.to_string());
+    let damage = format!("{} may have more changes, but its archive is damaged", of_a.display());
+    fs::write(&file, "corrupt").unwrap();
+    assert_says(&until(root, "beside_corrupt").expect(4), &damage);
+    fs::remove_file(file).unwrap();
+    assert_says(&until(root, "beside_missing").expect(4), &damage);
 }
 
 #[test]

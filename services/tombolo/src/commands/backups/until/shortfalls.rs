@@ -13,41 +13,63 @@ use crate::commands::backups::choice::AttemptError;
 use crate::commands::backups::search::{FoundBackup, Search};
 use crate::failure::CliError;
 
-/// The changes that each archiving region had just after the time.
+/// The changes that each region with a backup had at the time, as far as the folder shows them.
 pub(super) struct RegionsAtTime<'a> {
     search: &'a Search<'a>,
     until_ms: u64,
-    /// The newest backup of each region that covers the time, and those changes.
-    regions: BTreeMap<RegionId, (&'a FoundBackup<'a>, VersionVector)>,
+    regions: Vec<RegionAtTime<'a>>,
+}
+
+struct RegionAtTime<'a> {
+    /// The region's newest backup that covers the time, or else the one that ends last before it.
+    backup: &'a FoundBackup<'a>,
+    /// Its changes just after the time, or at its end.
+    vector: VersionVector,
+    /// True if a corrupt or missing piece may hide further changes.
+    is_damaged: bool,
+}
+
+impl<'a> RegionAtTime<'a> {
+    fn read(backup: &'a FoundBackup<'a>, until_ms: u64) -> Result<Self, CliError> {
+        let Some(piece) = first_piece_after(backup, until_ms) else {
+            let vector = backup.end.vector.clone();
+            return Ok(Self { backup, vector, is_damaged: backup.is_damaged });
+        };
+        match backup.archived().state_after(piece).map_err(AttemptError::from) {
+            Ok(state) => Ok(Self { backup, vector: state.vector, is_damaged: false }),
+            Err(AttemptError::Unreadable { .. }) => {
+                Ok(Self { backup, vector: backup.manifest.vector.clone(), is_damaged: true })
+            }
+            Err(AttemptError::Fatal(error)) => Err(error),
+        }
+    }
+
+    /// Returns the writers of its changes beyond `archived`.
+    fn writers_beyond(&self, archived: &VersionVector) -> BTreeSet<RegionId> {
+        let beyond = self.vector.dots().filter(|dot| !archived.contains(dot));
+        beyond.map(|dot| dot.replica.region).collect()
+    }
 }
 
 impl<'a> RegionsAtTime<'a> {
-    /// Reads one header of each region in the history of `newest`.
+    /// Reads at most one header of each region in the history of `newest`.
     pub(super) fn read(
         search: &'a Search<'_>,
         newest: &'a FoundBackup<'_>,
         until_ms: u64,
     ) -> Result<Self, CliError> {
-        let covering = search.beside(newest).filter(|it| it.covers(until_ms) && !it.is_in_future);
-        let covering: BTreeMap<_, _> = covering.map(|backup| (backup.region(), backup)).collect();
-        let mut regions = BTreeMap::new();
-        for (region, backup) in covering {
-            let state =
-                first_piece_after(backup, until_ms).map(|it| backup.archived().state_after(it));
-            let vector = match state.map(|state| state.map_err(AttemptError::from)) {
-                Some(Ok(state)) => state.vector,
-                Some(Err(AttemptError::Fatal(error))) => return Err(error),
-                // The backup itself is from before the time too.
-                Some(Err(AttemptError::Unreadable { .. })) | None => backup.manifest.vector.clone(),
-            };
-            regions.insert(region, (backup, vector));
-        }
-        Ok(Self { search, until_ms, regions })
+        let mut earlier: Vec<_> = search.beside(newest).collect();
+        earlier.retain(|backup| backup.manifest.taken_at_ms <= until_ms && !backup.is_in_future);
+        earlier.sort_by_key(|backup| backup.end_ms.min(until_ms));
+        let last: BTreeMap<_, _> = earlier.into_iter().map(|it| (it.region(), it)).collect();
+        let regions = last.into_values().map(|backup| RegionAtTime::read(backup, until_ms));
+        Ok(Self { search, until_ms, regions: regions.collect::<Result<_, _>>()? })
     }
 
-    /// Returns true if the archives that follow `base` have all that the other regions had.
-    pub(super) fn have_reached(&self, base: &FoundBackup<'_>) -> bool {
-        self.lacked(base).is_empty()
+    /// Counts the other regions that had changes beyond the archives that follow `base`.
+    pub(super) fn count_ahead_of(&self, base: &FoundBackup<'_>) -> usize {
+        let archived = self.archived_from(base);
+        self.beside(base).filter(|other| !archived.descends(&other.vector)).count()
     }
 
     /// Describes why a restore of `base` lacks writes. An `unheard` member alone is no proof: every long outage has one.
@@ -57,9 +79,14 @@ impl<'a> RegionsAtTime<'a> {
         unheard: &BTreeSet<RegionId>,
     ) -> Vec<String> {
         let mut reasons = Vec::new();
-        for (other, writers) in self.lacked(base) {
-            if let Some(writer) = writers.intersection(unheard).next() {
-                reasons.push(format!("{} has more changes of {writer}", other.location.display()));
+        let archived = self.archived_from(base);
+        for other in self.beside(base) {
+            let location = other.backup.location.display();
+            if let Some(writer) = other.writers_beyond(&archived).intersection(unheard).next() {
+                reasons.push(format!("{location} has more changes of {writer}"));
+            } else if other.is_damaged && !unheard.is_empty() {
+                reasons
+                    .push(format!("{location} may have more changes, but its archive is damaged"));
             }
         }
         // Later pieces show a clock that has been corrected since.
@@ -73,8 +100,13 @@ impl<'a> RegionsAtTime<'a> {
         reasons
     }
 
-    /// Returns the backups of other regions that have changes beyond the archives of `base`, with their writers.
-    fn lacked(&self, base: &FoundBackup<'_>) -> Vec<(&FoundBackup<'a>, BTreeSet<RegionId>)> {
+    fn beside(&self, base: &FoundBackup<'_>) -> impl Iterator<Item = &RegionAtTime<'a>> {
+        let region = base.region();
+        self.regions.iter().filter(move |other| other.backup.region() != region)
+    }
+
+    /// Returns the changes that `base` and the later archives of its region hold.
+    fn archived_from(&self, base: &FoundBackup<'_>) -> VersionVector {
         let mut archived = base.manifest.vector.clone();
         for backup in self.search.series(base) {
             // The changes in a gap are in no piece.
@@ -83,12 +115,7 @@ impl<'a> RegionsAtTime<'a> {
             }
             archived.join(&backup.end.vector);
         }
-        let others = self.regions.values().filter(|(other, _)| other.region() != base.region());
-        let lacked = others.map(|(other, vector)| {
-            let dots = vector.dots().filter(|dot| !archived.contains(dot));
-            (*other, dots.map(|dot| dot.replica.region).collect::<BTreeSet<_>>())
-        });
-        lacked.filter(|(_, writers)| !writers.is_empty()).collect()
+        archived
     }
 }
 
