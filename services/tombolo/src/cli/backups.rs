@@ -42,10 +42,10 @@ pub(crate) struct BackupsArgs {
 ///
 /// --latest replays all changes that `backup.archive_interval_s` has archived, and --until those up to a time.
 ///
-/// Exits with 2 if the folder has backups of several owners or histories. Exits with 3 if there is no such backup or table, or if no backup covers the time. Exits with 4 if the target is not empty, the backup is
-/// another region's, its folder has a newer list of spaces with other regions, or the new table
-/// exists. It also exits with 4 after a restore that left data out, and names
-/// that data.
+/// Exits with 2 if the folder has backups of several owners or histories. Exits with 3 if there is no such backup or
+/// table, or if no backup covers the time. Exits with 4 if the target is not empty, the backup is another region's,
+/// its folder has a newer list of spaces with other regions, or the new table exists. It also exits with 4 after a
+/// restore that left data out, and names that data.
 #[derive(Clone, Debug, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
 #[command(mut_arg("no_pacing", |option| option.requires("table").conflicts_with("to")))]
