@@ -1,5 +1,6 @@
 //! Alarms are the faults of the present, each with its cause, its effect on users and a remedy.
 
+mod absences;
 mod agreement;
 mod anomalies;
 pub(crate) mod capacity;
@@ -24,6 +25,7 @@ pub fn alarms(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding> {
     alarms.extend(homes::alarms(status, tables));
     alarms.extend(regions::alarms(status, tables));
     alarms.extend(capacity::alarms(status));
+    alarms.extend(absences::alarms(status));
     alarms.extend(status.reports.iter().flat_map(security::alarms));
     alarms.extend(items::alarms(status));
     alarms.extend(anomalies::alarm(status));

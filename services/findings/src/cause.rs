@@ -1,6 +1,6 @@
 //! One cause gives one alarm: an alarm that another explains becomes one of its consequences.
 //!
-//! The cause keeps its id. It takes over the severity, the failing tables and the remedies of its consequences.
+//! The cause keeps its id. It takes over the severity of its consequences, which keep their own advice and remedies.
 
 use tombolo_bodies::links::{LinkBody, LinkState};
 
@@ -110,16 +110,13 @@ pub fn by_cause(mut alarms: Vec<Finding>) -> Vec<Finding> {
 }
 
 impl Finding {
-    fn absorb(&mut self, mut other: Self) {
+    fn absorb(&mut self, other: Self) {
         self.severity = self.severity.min(other.severity);
-        self.failing.append(&mut other.failing);
-        if self.effects.is_empty() && self.spaces.first() == other.spaces.first() {
-            self.effects.append(&mut other.effects);
-        }
-        if !other.remedies.is_empty() && !self.advice.contains(&other.advice) {
-            self.advice = format!("{} {}", self.advice, other.advice);
-        }
-        self.remedies.append(&mut other.remedies);
         self.consequences.push(other);
+    }
+
+    /// Returns the tables that fail through this alarm or its consequences. A table may appear twice.
+    pub fn failing_tables(&self) -> impl Iterator<Item = &String> {
+        self.with_consequences().flat_map(|finding| &finding.failing)
     }
 }

@@ -35,7 +35,7 @@ macro_rules! checks {
 
 checks! {
     Agreement("agreement")
-        running: "no leader of the [agreement](agreement.md), the consensus group; a space of two \
+        running: "no majority or no coordinator in the [agreement](agreement.md), the consensus group; a space of two \
             regions without a witness"
         stopped: ""
     Backups("backups")

@@ -63,6 +63,15 @@ impl ShellCommand {
         Self { space: is_named.then(|| space.to_owned()), ..self }
     }
 
+    /// Replaces the address with the words of `address`, if the command calls the admin listener at `url`.
+    #[must_use]
+    pub fn readdressed(mut self, url: &str, address: &[String]) -> Self {
+        if self.address.last().is_some_and(|known| known == url) {
+            self.address = address.to_vec();
+        }
+        self
+    }
+
     /// Returns the space in which it acts.
     pub fn space(&self) -> &str {
         self.space.as_deref().unwrap_or(DEFAULT_SPACE)

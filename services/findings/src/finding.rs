@@ -6,11 +6,11 @@ use tombolo_bodies::spaces::DEFAULT_SPACE;
 
 use crate::cause::AlarmSubject;
 use crate::check::Check;
-use crate::command::ShellCommand;
 use crate::format;
 use crate::impact::TableImpact;
+use crate::remedy::Remedy;
 
-/// One fault or risk. Only the console shows the members after `remedies`, and it leaves out empty ones.
+/// One fault or risk. The doctor does not show the members after `remedies`, and they may be empty.
 #[derive(Debug)]
 pub struct Finding {
     /// How bad it is.
@@ -37,8 +37,10 @@ pub struct Finding {
     pub effects: Vec<TableImpact>,
     /// The effect on all tables.
     pub effect: String,
-    /// The tables in which some requests fail.
+    /// The tables in which some requests fail. A table of another space is `SPACE/TABLE`.
     pub failing: BTreeSet<String>,
+    /// True if it stops every table of a space, and their names are unknown.
+    pub(crate) stops_all_tables: bool,
     /// The other faults that this one explains, after [`by_cause`](crate::by_cause).
     pub consequences: Vec<Finding>,
     pub(crate) fault: AlarmSubject,
@@ -53,41 +55,6 @@ pub enum Severity {
     Warning,
     /// Nothing fails, but an operator has a step left. A script that waits for a healthy cluster goes on.
     Notice,
-}
-
-/// A step that mends a finding.
-#[derive(Debug)]
-pub struct Remedy {
-    /// The step, for which the console offers a button.
-    pub action: RemedyAction,
-    /// The command that takes it.
-    pub command: ShellCommand,
-}
-
-/// The kinds of remedy.
-#[derive(Debug)]
-#[expect(missing_docs, reason = "the text of each variant names its fields")]
-pub enum RemedyAction {
-    /// The region `at` resumes its link to `peer`.
-    Resume { at: String, peer: String },
-    /// The home of `table` moves `to` a region. The `kind` is `planned`, `unplanned` or `forced`.
-    FailOver { table: String, to: String, kind: &'static str },
-    /// All tables of one home move.
-    FailOverAll,
-    /// The reachable regions form a new majority.
-    Promote,
-    /// An outsider becomes the witness of a space.
-    AddWitness,
-    /// The `member` leaves the cluster.
-    Remove { member: String },
-    /// The definition of `table` changes.
-    Alter { table: String },
-    /// The counter `key` of `table` is incremented.
-    Increment { table: String, key: String },
-    /// A double in the item `key` of `table` is corrected.
-    Correct { table: String, key: String },
-    /// The `function` that fails in `table` gets a new version.
-    Install { function: String, table: String },
 }
 
 impl Finding {
@@ -112,6 +79,7 @@ impl Finding {
             effects: Vec::new(),
             effect: String::new(),
             failing: BTreeSet::new(),
+            stops_all_tables: false,
             consequences: Vec::new(),
             fault: AlarmSubject::Independent,
         }
@@ -141,15 +109,16 @@ impl Finding {
         other.spaces.iter().all(|space| self.concerns(space))
     }
 
-    /// Returns the advice and its commands as one text.
+    /// Returns the advice, its commands and their costs as one text.
     pub fn remedy(&self) -> String {
+        if self.remedies.is_empty() {
+            return self.advice.clone();
+        }
         let commands: Vec<_> =
             self.remedies.iter().map(|remedy| format!("`{}`", remedy.command)).collect();
-        if commands.is_empty() {
-            self.advice.clone()
-        } else {
-            format!("{} To do so, run {}.", self.advice, format::list(&commands))
-        }
+        let mut costs: Vec<_> = self.remedies.iter().map(|remedy| remedy.cost.as_str()).collect();
+        costs.dedup();
+        format!("{} To do so, run {}. {}", self.advice, format::list(&commands), costs.join(" "))
     }
 }
 

@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use tombolo_bodies::links::LinkBody;
 use tombolo_bodies::tables::{StrategyBody, TableBody};
 
-use crate::format::abridge;
+use crate::figures::LinkFigures;
+use crate::format;
 use crate::status::ClusterStatus;
 
 /// The severity of an effect, worst first.
@@ -27,10 +28,8 @@ pub enum ImpactLevel {
 pub struct TableImpact {
     /// How bad it is.
     pub level: ImpactLevel,
-    /// The first few tables.
-    pub tables: String,
-    /// All of them.
-    names: Vec<String>,
+    /// The tables. One of another space is `SPACE/TABLE`.
+    pub(crate) names: Vec<String>,
     /// The effect in words.
     pub text: String,
 }
@@ -38,7 +37,9 @@ pub struct TableImpact {
 /// The regions that this one can still work with.
 struct Reachability<'a> {
     peer: &'a str,
-    members: usize,
+    /// The age of the latest writes of `peer` that are visible here.
+    lag: String,
+    members: Vec<&'a str>,
     /// The regions with a direct link, and this one.
     direct: Vec<&'a str>,
     /// The regions that get changes and requests only through a third one.
@@ -56,28 +57,42 @@ impl ImpactLevel {
     }
 }
 
+impl TableImpact {
+    /// Returns the first few tables.
+    pub fn tables(&self) -> String {
+        format::abridge(&self.names.iter().map(String::as_str).collect::<Vec<_>>())
+    }
+}
+
 /// The effects of `link`, which is not up, worst first. Tables with equal effects share one.
+///
+/// A table that fails for lack of another region is left to the alarm of that region.
 pub(crate) fn effects(
     status: &ClusterStatus,
     link: &LinkBody,
     tables: &[TableBody],
 ) -> Vec<TableImpact> {
-    let names = status.reports.iter().map(|report| report.name.as_str());
-    let (direct, mut relayed): (Vec<_>, Vec<_>) = names.partition(|name| status.reaches(name));
+    let members: Vec<_> = status.reports.iter().map(|report| report.name.as_str()).collect();
+    let (direct, mut relayed): (Vec<_>, Vec<_>) =
+        members.iter().copied().partition(|name| status.reaches(name));
     relayed.retain(|name| {
         let links = status.other_links_to(name);
         links.iter().any(|(relay, link)| direct.contains(relay) && link.is_connected())
     });
-    let reach = Reachability { peer: &link.peer, members: status.reports.len(), direct, relayed };
+    let reach = Reachability { peer: &link.peer, lag: link.lag(), members, direct, relayed };
     let mut groups = BTreeMap::<_, Vec<&str>>::new();
     for table in tables {
-        groups.entry(reach.effect(&table.strategy, &table.deposed)).or_default().push(&table.name);
+        let (level, text) = reach.effect(&table.strategy, &table.deposed);
+        let lacks_other_home =
+            table.home().is_some_and(|home| home != reach.peer && !reach.is_holder(home));
+        if level != ImpactLevel::Failing || !(lacks_other_home || reach.is_only_lagging()) {
+            groups.entry((level, text)).or_default().push(&table.name);
+        }
     }
     groups
         .into_iter()
         .map(|((level, text), names)| TableImpact {
             level,
-            tables: abridge(&names),
             names: names.into_iter().map(String::from).collect(),
             text,
         })
@@ -95,15 +110,14 @@ impl Reachability<'_> {
         match strategy {
             StrategyBody::MultiLeader => (ImpactLevel::Degraded, self.multi_leader()),
             StrategyBody::LeaderFollower { home, failover_after_ms, .. }
-                if !self.direct.contains(&home.as_str())
-                    && !self.relayed.contains(&home.as_str()) =>
+                if !self.is_holder(home) =>
             {
                 (ImpactLevel::Failing, Self::lost_home(home, *failover_after_ms))
             }
             StrategyBody::LeaderFollower { home, acks, followers, .. } => {
-                let all = self.members.saturating_sub(1 + deposed.len());
+                let all = self.members.len().saturating_sub(1 + deposed.len());
                 let needed = if acks == "sync" { all } else { followers.unwrap_or(0).min(all) };
-                self.reachable_home(home, acks, needed)
+                self.reachable_home(home, needed)
             }
             &StrategyBody::Quorum { n, w, r, ordered, .. } => {
                 let read_first = if ordered && w + r > n { n.saturating_sub(w) + 1 } else { 1 };
@@ -121,6 +135,16 @@ impl Reachability<'_> {
         self.direct.len() + self.relayed.len()
     }
 
+    fn is_holder(&self, region: &str) -> bool {
+        self.direct.contains(&region) || self.relayed.contains(&region)
+    }
+
+    /// Returns the list of the regions that no change reaches.
+    fn absent(&self) -> String {
+        let absent = self.members.iter().copied().filter(|name| !self.is_holder(name));
+        format::list(&absent.collect::<Vec<_>>())
+    }
+
     fn is_only_lagging(&self) -> bool {
         self.direct.contains(&self.peer)
     }
@@ -130,25 +154,21 @@ impl Reachability<'_> {
         if self.is_only_lagging() || self.relayed.contains(&peer) {
             format!("Reads and writes work. Writes made in {peer} appear here later than usual.")
         } else {
-            format!(
-                "Reads and writes work, but recent writes of {peer} may be missing. \
-                 Writes to one item on both sides can conflict."
-            )
+            format!("Reads and writes work, but may lack the last {} from {peer}.", self.lag)
         }
     }
 
     fn lost_home(home: &str, failover_after_ms: Option<u64>) -> String {
         let outlook = match failover_after_ms {
-            Some(_) => "Automatic failover is on; it needs enough reachable regions.",
-            None => "Automatic failover is off.",
+            Some(_) => " It moves by itself if enough regions are left.",
+            None => "",
         };
-        format!("Writes and strong reads fail here with 503: the home is {home}. {outlook}")
+        format!("No writes or strong reads, as the home is {home}.{outlook}")
     }
 
-    fn reachable_home(&self, home: &str, acks: &str, followers: usize) -> (ImpactLevel, String) {
+    fn reachable_home(&self, home: &str, followers: usize) -> (ImpactLevel, String) {
         if followers >= self.holders() {
-            let text = format!("Writes get 504, because {acks} waits for an unreachable follower.");
-            (ImpactLevel::Failing, text)
+            (ImpactLevel::Failing, format!("Writes wait for {}, and time out.", self.absent()))
         } else if self.relayed.contains(&home) {
             let text = format!(
                 "Writes and strong reads reach the home {home} through another region, and take longer."
@@ -167,7 +187,7 @@ impl Reachability<'_> {
     /// `read_first` is the number of regions that a write reads before it writes.
     fn quorum(&self, w: usize, r: usize, read_first: usize) -> (ImpactLevel, String) {
         let direct = self.direct.len();
-        let members = self.members;
+        let members = self.members.len();
         let failing = match (r > direct, w > self.holders() || read_first > direct) {
             (true, true) => "Quorum reads and writes fail",
             (true, false) => "Quorum reads fail",
@@ -226,11 +246,11 @@ fn reach<'a>(
     peer: &'a str,
     connects: impl Fn(&str, &str) -> bool,
 ) -> Reachability<'a> {
-    let names = status.reports.iter().map(|report| report.name.as_str());
+    let members: Vec<_> = status.reports.iter().map(|report| report.name.as_str()).collect();
     let (direct, mut relayed): (Vec<_>, Vec<_>) =
-        names.partition(|name| *name == from || connects(from, name));
+        members.iter().copied().partition(|name| *name == from || connects(from, name));
     relayed.retain(|name| direct.iter().any(|relay| connects(relay, name)));
-    Reachability { peer, members: status.reports.len(), direct, relayed }
+    Reachability { peer, lag: String::new(), members, direct, relayed }
 }
 
 #[cfg(test)]
@@ -246,7 +266,13 @@ mod tests {
 
     #[test]
     fn the_effect_follows_the_strategy_and_the_regions_left() {
-        let reach = |direct, relayed| Reachability { peer: "c", members: 3, direct, relayed };
+        let reach = |direct, relayed| Reachability {
+            peer: "c",
+            lag: String::new(),
+            members: vec!["a", "b", "c"],
+            direct,
+            relayed,
+        };
         let lagging = reach(vec!["a", "b", "c"], vec![]);
         let cut = reach(vec!["a", "b"], vec!["c"]);
         let dead = reach(vec!["a", "b"], vec![]);

@@ -12,8 +12,9 @@ use tombolo_bodies::settings::SettingBody;
 use tombolo_bodies::spaces::{DEFAULT_SPACE, SpaceBody, SpaceHereBody};
 use tombolo_settings::places::{PLACES, Place};
 
-use crate::capacity::of_disk_and_memory;
+use crate::capacity::{DISK, of_disk_and_memory};
 use crate::command::ShellCommand;
+use crate::figures::CapacityFigures;
 
 /// An allowance for the time that a heartbeat and a report on it spend on the way.
 const TRANSIT: Duration = Duration::from_millis(500);
@@ -245,8 +246,13 @@ impl RegionReport {
         }
     }
 
+    /// The used share of its disk, if the report is current.
+    pub fn disk_percent(&self) -> Option<u64> {
+        Some(self.current_capacity()?.resource(DISK)?.percent())
+    }
+
     /// The value of one of its settings.
-    pub(crate) fn setting(&self, key: &str) -> Option<&str> {
+    pub fn setting(&self, key: &str) -> Option<&str> {
         Some(&self.settings.iter().find(|setting| setting.key == key)?.value)
     }
 

@@ -5,6 +5,7 @@ mod capacity;
 mod homes;
 mod losses;
 mod spaces;
+mod summaries;
 
 use serde_json::{Value, json};
 use tombolo_bodies::tables::TableBody;

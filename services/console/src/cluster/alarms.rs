@@ -140,7 +140,7 @@ impl AlarmBadge {
     fn of(alarms: &[Finding]) -> Self {
         let mut failing = Map::new();
         for alarm in alarms {
-            for table in &alarm.failing {
+            for table in alarm.failing_tables() {
                 failing.entry(table).or_insert(json!({"id": alarm.id, "title": alarm.title}));
             }
         }

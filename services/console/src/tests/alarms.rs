@@ -32,7 +32,7 @@ fn a_dead_region_raises_one_alarm_with_cause_effect_and_remedy() {
                 &format!("class=\"since\"><time datetime=\"{SINCE}\""),
                 "us-east and eu-west cannot reach ap-southeast at h:1: connection refused",
                 "1,200 changes (48.0 kB) of us-east",
-                "accounts:</strong> Writes and strong reads fail",
+                "accounts:</strong> No writes or strong reads",
                 "users:</strong> Reads and writes work",
                 "tombolo failover accounts --to us-east --unplanned --admin-url http://localhost:7402",
             ],
@@ -77,7 +77,7 @@ fn a_sync_table_is_blocked_unless_the_lost_region_is_deposed() {
         mock.edit(OWN, "tables", |it| it["tables"][0]["strategy"]["acks"] = json!("sync"));
         assert_has(
             &mock.page("/console").await,
-            &["get 504", "accounts --to ap-southeast --force"],
+            &["Writes wait for eu-west, and time out", "accounts --to ap-southeast --force"],
         );
         mock.edit(OWN, "tables", |it| it["tables"][0]["deposed"] = json!(["eu-west"]));
         let page = mock.page("/console").await;

@@ -61,7 +61,7 @@ fn a_failed_call_for_the_capacity_is_a_risk() {
 }
 
 #[test]
-fn a_member_that_stays_away_has_an_alarm_beside_that_of_its_link() {
+fn a_member_that_stays_away_is_one_alarm_and_may_be_removed_only_near_a_limit() {
     run(async {
         let mock = Mock::healthy();
         mock.set_link(OWN, "eu-west", "down", "silence");
@@ -73,14 +73,15 @@ fn a_member_that_stays_away_has_an_alarm_beside_that_of_its_link() {
             });
         });
         let page = mock.page("/console").await;
-        assert_eq!(alarms(&page), ["link-eu-west", "held-eu-west"]);
+        assert_eq!(alarms(&page), ["link-eu-west"]);
+        assert!(page.contains("full in 8 hours") && !page.contains("members/remove"), "{page}");
+
+        mock.edit(OWN, "capacity", |it| {
+            it["resources"] = json!([resource("disk", 4250, "warning")]);
+        });
         assert_has(
-            &page,
-            &[
-                "full in 8 hours",
-                "members/remove?region=eu-west",
-                "<code>tombolo export-unshipped<",
-            ],
+            &mock.page("/console").await,
+            &["members/remove?region=eu-west", "can then return only empty"],
         );
     });
 }

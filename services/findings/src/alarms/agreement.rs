@@ -6,8 +6,9 @@ use tombolo_bodies::members::AgreementBody;
 
 use crate::cause::AlarmSubject;
 use crate::check::Check;
-use crate::finding::{Finding, Remedy, RemedyAction};
+use crate::finding::Finding;
 use crate::format;
+use crate::remedy::{Remedy, RemedyAction};
 use crate::status::ClusterStatus;
 
 pub(super) fn alarms(status: &ClusterStatus) -> Vec<Finding> {
@@ -29,28 +30,43 @@ pub(super) fn alarms(status: &ClusterStatus) -> Vec<Finding> {
 fn of_missing_leader(status: &ClusterStatus, agreement: &AgreementBody) -> Finding {
     let silent: Vec<_> =
         agreement.voters.iter().filter(|voter| agreement.is_silent(voter)).cloned().collect();
-    let problem = "the agreement has no leader, so tables, members and homes cannot change";
+    let effect = "so tables, members and homes cannot change";
     let alarm = if !silent.is_empty() && silent.len() * 2 >= agreement.voters.len() {
-        let command = status.command(&["members", "promote"]);
+        let promotion = Remedy::new(
+            RemedyAction::Promote,
+            format!("Promote {}", status.own),
+            "If they still run, the cluster splits, and each side decides by itself.",
+            status.command(&["members", "promote"]),
+        );
         Finding {
-            remedies: vec![Remedy { action: RemedyAction::Promote, command }],
+            title: "No majority of regions".into(),
+            remedies: vec![promotion],
             ..Finding::error(
                 Check::Agreement,
-                format!("{problem}; there is no majority without {}", format::list(&silent)),
                 format!(
-                    "Bring the voters back. Only if they are down, and not merely cut off, promote {}.",
+                    "there is no majority of regions without {}, {effect}",
+                    format::list(&silent)
+                ),
+                format!(
+                    "Bring the absent regions back. Only if they are down, and not merely cut off, promote {}.",
                     status.own
                 ),
             )
         }
     } else {
-        let advice = "A majority of the voters is reachable, so wait for the election.";
-        Finding::error(Check::Agreement, problem.to_owned(), advice)
+        let advice = "A majority of regions is reachable, so wait for the election.";
+        Finding {
+            title: format!("The {} is electing a coordinator", status.noun()),
+            ..Finding::error(
+                Check::Agreement,
+                format!("the regions have no coordinator, {effect}"),
+                advice,
+            )
+        }
     };
     Finding {
         id: "agreement".into(),
         fault: AlarmSubject::Absent(silent),
-        title: format!("The {} has no Raft leader", status.noun()),
         effect: "Strong reads, scope=global writes, failovers and changes to tables or members \
                  fail here. Writes to multi-leader tables continue."
             .into(),

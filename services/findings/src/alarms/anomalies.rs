@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use tombolo_bodies::anomalies::{AnomalyBody, CorrectionBody};
 
 use crate::check::Check;
-use crate::finding::{Finding, Remedy, RemedyAction};
+use crate::finding::Finding;
 use crate::format;
+use crate::remedy::{Remedy, RemedyAction};
 use crate::status::ClusterStatus;
 
 /// The anomalies that the alarm names.
@@ -81,5 +82,10 @@ fn remedy(status: &ClusterStatus, anomaly: &AnomalyBody, correction: &Correction
     if let Some(tag) = correction.headers.get(CorrectionBody::IF_MATCH) {
         command = command.option("--if-match", tag.trim_matches('"'));
     }
-    Remedy { action: RemedyAction::Correct { table: table.clone(), key: key.clone() }, command }
+    Remedy::new(
+        RemedyAction::Correct { table: table.clone(), key: key.clone() },
+        format!("Correct {}", format::key(key)),
+        "The correction is a new write, and subtracts the surplus from the present value.",
+        command,
+    )
 }

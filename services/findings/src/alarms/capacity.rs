@@ -1,23 +1,20 @@
-//! Alarms on things that fill up: resources, refusals for lack of room, absent members, and the feed.
+//! Alarms on things that fill up: resources, refusals for lack of room, and the feed.
 //!
 //! A region judges the level of each resource, and names its remedy. So a new bound needs no rule here.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tombolo_bodies::capacity::{
-    CapacityBody, CapacityItemBody, CapacityLevel, CapacityResourceBody, HeldCollectionBody,
-    RefusalsBody,
+    CapacityItemBody, CapacityLevel, CapacityResourceBody, RefusalsBody,
 };
-use tombolo_bodies::members::AgreementBody;
 use tombolo_bodies::region::FeedBody;
 
 use crate::capacity::{DISK, MEMORY, of_disk};
 use crate::cause::AlarmSubject;
 use crate::check::Check;
 use crate::figures::CapacityFigures;
-use crate::finding::{Finding, Remedy, RemedyAction, Severity};
+use crate::finding::{Finding, Severity};
 use crate::format;
 use crate::status::ClusterStatus;
 
@@ -48,7 +45,6 @@ pub(super) fn alarms(status: &ClusterStatus) -> Vec<Finding> {
         }
         alarms.extend(of_refusals(name, &capacity.refusals));
     }
-    alarms.extend(of_absences(status));
     alarms
 }
 
@@ -132,76 +128,6 @@ fn of_refusals(name: &str, refusals: &RefusalsBody) -> Option<Finding> {
     })
 }
 
-/// All regions wait for an absent member. One alarm describes the region that will be full first. It stands
-/// beside the alarm of the link, because it has its own deadline and its own remedy.
-fn of_absences(status: &ClusterStatus) -> Vec<Finding> {
-    let mut by_members = BTreeMap::<_, Vec<_>>::new();
-    for (report, _) in status.current() {
-        if let Some(capacity) = &report.capacity
-            && let Some(held) = &capacity.held
-            && (held.uncollected_items > 0 || held.full_in_s.is_some())
-        {
-            by_members.entry(&held.members).or_default().push((&report.name, capacity, held));
-        }
-    }
-    let soonest = by_members.into_values().filter_map(|holders| {
-        holders.into_iter().min_by_key(|(_, _, held)| held.full_in_s.unwrap_or(u64::MAX))
-    });
-    soonest.map(|(name, capacity, held)| of_absence(status, name, capacity, held)).collect()
-}
-
-fn of_absence(
-    status: &ClusterStatus,
-    name: &str,
-    capacity: &CapacityBody,
-    held: &HeldCollectionBody,
-) -> Finding {
-    let absent = format::list(&held.members);
-    let resource = &held.resource;
-    let growing = capacity.resource(resource).map_or(resource, |known| &known.description);
-    let outlook = match held.full_in_s {
-        Some(0) => format!("{name} has reached its limit for {growing}"),
-        Some(left_s) => {
-            format!("at this rate {name} is full in {}, at its limit for {growing}", period(left_s))
-        }
-        None => format!("these fill {growing} of {name}, but not yet at a steady rate"),
-    };
-    let problem = format!(
-        "{name} has waited {} for {absent}, and keeps the deleted items, tombstones and journal of \
-         {} for it; {outlook}",
-        period(held.since_s),
-        format::counted(held.uncollected_items, "write"),
-    );
-    // If a majority seems absent, the fault is likely here. A paused or copying member is not lost.
-    let is_minority = held.members.len() * 2 <= status.reports.len();
-    // A removal needs a leader. `--lost` would form one, and split a cluster that is only cut.
-    let lacks_leader = status.agreement().is_some_and(AgreementBody::lacks_leader);
-    let can_remove = is_minority && !lacks_leader;
-    let removable = held.members.iter().filter(|member| can_remove && status.is_lost(member));
-    let condition = if lacks_leader { " The agreement must have a leader first." } else { "" };
-    let remove = |member: &String| Remedy {
-        action: RemedyAction::Remove { member: member.clone() },
-        command: status.command(&["members", "remove"]).arg(member),
-    };
-    Finding {
-        id: format!("held-{}", held.members.join("_")),
-        title: format!("Deleted and expired items pile up for {absent}"),
-        effect: "With a full disk, a region refuses writes. With a full journal, the absent \
-                 member will need a state transfer."
-            .into(),
-        remedies: removable.map(remove).collect(),
-        ..Finding::warning(
-            Check::Capacity,
-            problem,
-            format!(
-                "The growth ends with the return of {absent}. If a member stays away, `tombolo \
-                 members remove` ends it, and afterwards `tombolo export-unshipped` on its \
-                 directory saves its unshipped writes.{condition}"
-            ),
-        )
-    }
-}
-
 fn of_feed(name: &str, feed: &FeedBody) -> Option<Finding> {
     if !feed.is_cut_short || feed.reach_s >= feed.retention_s.div_ceil(REACH_DIVISOR) {
         return None;
@@ -231,6 +157,6 @@ fn of_feed(name: &str, feed: &FeedBody) -> Option<Finding> {
     })
 }
 
-fn period(seconds: u64) -> String {
+pub(super) fn period(seconds: u64) -> String {
     format::period(Duration::from_secs(seconds))
 }

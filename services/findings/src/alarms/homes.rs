@@ -13,9 +13,10 @@ use tombolo_bodies::tables::{StrategyBody, TableBody};
 
 use crate::cause::AlarmSubject;
 use crate::check::Check;
-use crate::finding::{Finding, Remedy, RemedyAction};
+use crate::finding::Finding;
 use crate::format;
 use crate::impact;
+use crate::remedy::Remedy;
 use crate::status::ClusterStatus;
 
 /// An alarm offers a command for each of this many tables.
@@ -33,7 +34,7 @@ pub(super) fn alarms(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Findin
     if status.agreement().is_some_and(AgreementBody::lacks_leader) {
         for alarm in &mut alarms {
             alarm.remedies.clear();
-            alarm.advice += " That needs a Raft leader, so mend the agreement first.";
+            alarm.advice += " That needs a majority of regions, so restore it first.";
         }
     }
     alarms.extend(of_copies(tables, status.reports.len()));
@@ -87,19 +88,18 @@ fn failover_from(
     to: &str,
     needs_force: impl Fn(&TableBody) -> bool,
 ) -> Finding {
+    let kind = |is_forced| if is_forced { "forced" } else { "unplanned" };
     let is_forced = homed.iter().any(|table| needs_force(table));
     let remedies = if homed.len() > TABLES_OFFERED {
-        let command = status.command(&["failover"]).option("--from", home).option("--to", to);
-        let command = command.flag(if is_forced { "--force" } else { "--unplanned" });
-        vec![Remedy { action: RemedyAction::FailOverAll, command: status.confine(command) }]
+        vec![Remedy::fail_over_all(status, home, homed, to, kind(is_forced))]
     } else {
-        let kind = |table| if needs_force(table) { "forced" } else { "unplanned" };
-        homed.iter().map(|&table| failover(status, table, to, kind(table))).collect()
+        let remedy = |table| Remedy::fail_over(status, table, to, kind(needs_force(table)));
+        homed.iter().copied().map(remedy).collect()
     };
-    let risk = if is_forced {
-        "Too few regions are left to find every acknowledged write, so the move must be forced."
+    let reason = if is_forced {
+        "Too few regions are left to find every acknowledged write, so the move must be forced. "
     } else {
-        "Its unreplicated writes are missing until it returns."
+        ""
     };
     Finding {
         id: format!("home-{home}"),
@@ -109,7 +109,7 @@ fn failover_from(
         ..Finding::error(
             Check::Tables,
             format!("writes to {} fail, because the home {home} is unreachable", names(homed)),
-            format!("{risk} If {home} stays down, fail its tables over."),
+            format!("{reason}If {home} stays down, fail its tables over."),
         )
     }
 }
@@ -145,7 +145,7 @@ fn of_lost_followers(
     let absent = format::list(&peers);
     let offered = blocked.iter().take(TABLES_OFFERED);
     let remedies =
-        offered.filter_map(|table| Some(failover(status, table, table.home()?, "forced")));
+        offered.filter_map(|table| Some(Remedy::fail_over(status, table, table.home()?, "forced")));
     Some(Finding {
         id: "followers".into(),
         fault: AlarmSubject::Absent(peers),
@@ -154,20 +154,9 @@ fn of_lost_followers(
         ..Finding::error(
             Check::Tables,
             format!("writes to {} fail, because they wait for {absent}", names(&blocked)),
-            format!(
-                "To write with fewer copies until the return of {absent}, force a failover of each \
-                 waiting table to its present home, which strands no write."
-            ),
+            format!("If that lasts, let each of these tables stop waiting for {absent}."),
         )
     })
-}
-
-fn failover(status: &ClusterStatus, table: &TableBody, to: &str, kind: &'static str) -> Remedy {
-    let command = status.command(&["failover"]).arg(&table.name).option("--to", to);
-    Remedy {
-        action: RemedyAction::FailOver { table: table.name.clone(), to: to.to_owned(), kind },
-        command: command.flag(if kind == "forced" { "--force" } else { "--unplanned" }),
-    }
 }
 
 fn of_copies(tables: &[TableBody], members: usize) -> Option<Finding> {

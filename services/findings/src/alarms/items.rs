@@ -8,8 +8,9 @@ use tombolo_bodies::region::{DeficitBody, DeficitsBody};
 use tombolo_bodies::resolvers::ResolverFailureBody;
 
 use crate::check::Check;
-use crate::finding::{Finding, Remedy, RemedyAction};
+use crate::finding::Finding;
 use crate::format;
+use crate::remedy::{Remedy, RemedyAction};
 use crate::status::ClusterStatus;
 
 /// The deficits that an alarm names.
@@ -28,13 +29,14 @@ pub(super) fn alarms(status: &ClusterStatus) -> Vec<Finding> {
 }
 
 fn of_deficits(status: &ClusterStatus, DeficitsBody { count, items }: &DeficitsBody) -> Finding {
-    let remedy = |DeficitBody { table, key, amount }: &DeficitBody| Remedy {
-        action: RemedyAction::Increment { table: table.clone(), key: key.clone() },
-        command: status
-            .command(&["patch"])
-            .arg(table)
-            .arg(key)
-            .arg(format!(r#"{{"increment":{amount}}}"#)),
+    let remedy = |DeficitBody { table, key, amount }: &DeficitBody| {
+        let increment = format!(r#"{{"increment":{amount}}}"#);
+        Remedy::new(
+            RemedyAction::Increment { table: table.clone(), key: key.clone() },
+            format!("Add {} to {}", format::count(*amount), format::key(key)),
+            "The counter then no longer shows the surplus sales.",
+            status.command(&["patch"]).arg(table).arg(key).arg(increment),
+        )
     };
     let lack = |DeficitBody { table, key, amount }: &DeficitBody| {
         format!("; key {} in {table} lacks {}", format::key(key), format::count(*amount))
@@ -79,10 +81,12 @@ fn of_failures(status: &ClusterStatus, failures: &[&ResolverFailureBody]) -> Fin
         failing,
         title: format!("Version {version} of the function {function} fails in {tables}"),
         effect: "These items read as siblings instead of one value. No write is lost.".into(),
-        remedies: vec![Remedy {
-            action: RemedyAction::Install { function: function.clone(), table: table.clone() },
-            command: status.command(&["resolvers", "install"]).arg(function).arg("FILE"),
-        }],
+        remedies: vec![Remedy::new(
+            RemedyAction::Install { function: function.clone(), table: table.clone() },
+            format!("Correct {function}"),
+            "The new version applies to every table that uses the function.",
+            status.command(&["resolvers", "install"]).arg(function).arg("FILE"),
+        )],
         ..Finding::warning(
             Check::Items,
             problem,

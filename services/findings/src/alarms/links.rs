@@ -9,9 +9,10 @@ use tombolo_bodies::tables::TableBody;
 use crate::cause::AlarmSubject;
 use crate::check::Check;
 use crate::figures::LinkFigures;
-use crate::finding::{Finding, Remedy, RemedyAction, Severity};
+use crate::finding::{Finding, Severity};
 use crate::format;
 use crate::impact;
+use crate::remedy::{Remedy, RemedyAction};
 use crate::status::{ClusterStatus, RegionReport};
 
 /// The lag from which a link raises an alarm. Shorter ones pass by themselves.
@@ -85,7 +86,11 @@ fn of_own_link(status: &ClusterStatus, link: &LinkBody, tables: &[TableBody]) ->
     alarm.effect = if tables.is_empty() && status.other_spaces().next().is_none() {
         "No effect yet: there are no tables.".into()
     } else {
-        format!("Bounded reads, and sessions that come from {}, may wait or get 503.", link.peer)
+        format!(
+            "Bounded reads, and sessions that come from {}, may wait or get 503. Writes to one item \
+             on both sides can conflict.",
+            link.peer
+        )
     };
     alarm
 }
@@ -154,10 +159,12 @@ fn of_pause(status: &ClusterStatus, from: &str, link: &LinkBody) -> Finding {
     let other = if link.is_paused_here() { peer } else { from };
     Finding {
         title: format!("The link from {from} to {} is paused", with_city(status, peer)),
-        remedies: vec![Remedy {
-            action: RemedyAction::Resume { at: at.into(), peer: other.into() },
-            command: status.confine(status.command_at(at, &["links", "resume"]).arg(other)),
-        }],
+        remedies: vec![Remedy::new(
+            RemedyAction::Resume { at: at.into(), peer: other.into() },
+            format!("Resume the link to {other}"),
+            "Writes that both sides made to one item may then conflict. The losing value is kept.",
+            status.confine(status.command_at(at, &["links", "resume"]).arg(other)),
+        )],
         ..Finding::warning(
             Check::Replication,
             format!("{at} has paused its link to {other}"),
@@ -180,10 +187,7 @@ fn of_loss(status: &ClusterStatus, link: &LinkBody) -> Finding {
     let problem =
         format!("{} cannot reach {peer}{}", format::list(&names), cause(status, &status.own, link));
     let advice = mtu_advice([link], &format!("{} and {peer}", status.own)).unwrap_or_else(|| {
-        format!(
-            "Check that {peer} runs, and that firewalls admit its replication port. On its machine, \
-             read its log and run the doctor with --config. It then catches up by itself."
-        )
+        format!("Start {peer}, or mend its network. It then catches up by itself.")
     });
     Finding { title, ..Finding::error(Check::Reachability, problem, advice) }
 }

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use tombolo_bodies::region::RedisContestBody;
 
 use crate::check::Check;
-use crate::finding::{Finding, Remedy, RemedyAction};
+use crate::finding::Finding;
 use crate::format;
+use crate::remedy::{Remedy, RemedyAction};
 use crate::status::ClusterStatus;
 
 pub(super) fn alarms(status: &ClusterStatus) -> Vec<Finding> {
@@ -37,7 +38,12 @@ fn of_contest(status: &ClusterStatus, contest: &RedisContestBody) -> Finding {
         id: format!("home-needed-{table}"),
         title: format!("Regions share a queue or a lock in {table}, which has no home"),
         effect: "Each region decides pops and locks by itself.".into(),
-        remedies: vec![Remedy { action: RemedyAction::Alter { table: table.clone() }, command }],
+        remedies: vec![Remedy::new(
+            RemedyAction::Alter { table: table.clone() },
+            format!("Give {table} a home"),
+            "Each write then waits for a second region, and commands in other regions travel to the home.",
+            command,
+        )],
         ..Finding::warning(
             Check::Redis,
             problem,

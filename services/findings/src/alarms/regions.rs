@@ -24,7 +24,7 @@ pub(super) fn alarms(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Findin
             alarms.push(out_of_descriptors(name));
         }
         if region.catching_up {
-            alarms.push(catching_up(name));
+            alarms.push(Finding { stops_all_tables: *name == status.own, ..catching_up(name) });
         } else if region.recovery_pending {
             alarms.push(recovery_pending(name));
         }

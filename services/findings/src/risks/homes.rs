@@ -7,7 +7,8 @@ use tombolo_bodies::tables::TableBody;
 
 use crate::alarms::homes::is_fit;
 use crate::check::Check;
-use crate::finding::{Finding, Remedy, RemedyAction, Severity};
+use crate::finding::{Finding, Severity};
+use crate::remedy::Remedy;
 use crate::status::ClusterStatus;
 
 pub(super) fn check(status: &ClusterStatus, table: &TableBody) -> Option<Finding> {
@@ -19,8 +20,6 @@ pub(super) fn check(status: &ClusterStatus, table: &TableBody) -> Option<Finding
         return None;
     }
     let command = status.confine(status.command(&["failover", "--back"]).arg(name));
-    let action =
-        RemedyAction::FailOver { table: name.clone(), to: declared.to_owned(), kind: "planned" };
     let problem =
         format!("table {name} has its home in {home}, away from its declared home {declared}");
     let group = table.group().map(|group| format!(", with its group {group}")).unwrap_or_default();
@@ -28,7 +27,7 @@ pub(super) fn check(status: &ClusterStatus, table: &TableBody) -> Option<Finding
         "To keep it there, run `tombolo tables alter {name} --home {home}`. Otherwise move it back{group}."
     );
     Some(Finding {
-        remedies: vec![Remedy { action, command }],
+        remedies: vec![Remedy { command, ..Remedy::fail_over(status, table, declared, "planned") }],
         ..Finding::new(Severity::Notice, Check::Tables, problem, advice)
     })
 }

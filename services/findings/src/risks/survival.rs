@@ -8,7 +8,8 @@ use tombolo_bodies::links::LinkBody;
 use tombolo_bodies::tables::{StrategyBody, TableBody};
 
 use crate::check::Check;
-use crate::finding::{Finding, Remedy, RemedyAction};
+use crate::finding::Finding;
+use crate::remedy::{Remedy, RemedyAction};
 use crate::status::ClusterStatus;
 
 /// The fewest voters of which a majority is left after a loss.
@@ -90,10 +91,11 @@ fn check_table(status: &ClusterStatus, table: &TableBody, voters: usize) -> Opti
     let risk = |effect: &str, advice: &str| {
         Finding::warning(Check::Tables, format!("table {name} {effect}"), advice)
     };
-    let altering = |risk: Finding, option: &str, value: &str| {
+    let altering = |risk: Finding, option: &str, value: &str, cost: &str| {
         let command = status.command(&["tables", "alter"]).arg(name).option(option, value);
         let action = RemedyAction::Alter { table: name.clone() };
-        Finding { remedies: vec![Remedy { action, command }], ..risk }
+        let remedy = Remedy::new(action, format!("Change {name}"), cost, command);
+        Finding { remedies: vec![remedy], ..risk }
     };
     Some(match Weakness::of(&table.strategy, voters)? {
         Weakness::TooFewVoters { home } => risk(
@@ -102,22 +104,25 @@ fn check_table(status: &ClusterStatus, table: &TableBody, voters: usize) -> Opti
         ),
         Weakness::SyncAcks => {
             let effect = "takes no writes if a follower is lost: sync waits for all";
-            altering(risk(effect, "Let it wait for fewer followers."), "--acks", "semi_sync")
+            let cost = "An acknowledged write may then be in only two regions.";
+            altering(risk(effect, "Let it wait for fewer followers."), "--acks", "semi_sync", cost)
         }
         Weakness::ManualFailover { home, acks } => {
             let effect = format!("takes no writes if {home} is lost, until you fail it over");
             let risk = risk(&effect, "Let it fail over by itself.");
             if acks == "async" {
-                altering(risk, "--acks", "semi_sync")
+                altering(risk, "--acks", "semi_sync", "Each write then waits for a second region.")
             } else {
-                altering(risk, "--failover-after-ms", "1500")
+                let cost = "A short cut of the network can then move its home.";
+                altering(risk, "--failover-after-ms", "1500", cost)
             }
         }
         Weakness::QuorumOfAll { n, w, r } => {
             let effect =
                 format!("fails requests if any region is lost: w={w} and r={r} need all {n}");
             if n > 2 {
-                altering(risk(&effect, "Let a majority answer."), "--preset", "balanced")
+                let cost = "Both reads and writes then wait for a majority of regions.";
+                altering(risk(&effect, "Let a majority answer."), "--preset", "balanced", cost)
             } else {
                 risk(&effect, &format!("Add a third region; see {}.", page_on_additions(status)))
             }

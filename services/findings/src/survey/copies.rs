@@ -4,8 +4,9 @@ use tombolo_bodies::spaces::{CopyBody, SpaceBody};
 
 use crate::cause::AlarmSubject;
 use crate::check::Check;
-use crate::finding::{Finding, Remedy, RemedyAction};
+use crate::finding::Finding;
 use crate::format;
+use crate::remedy::{Remedy, RemedyAction};
 use crate::status::ClusterStatus;
 
 pub(super) fn alarms(status: &ClusterStatus, space: &SpaceBody) -> Vec<Finding> {
@@ -30,6 +31,7 @@ fn of_outage(status: &ClusterStatus, space: &SpaceBody) -> Option<Finding> {
         id: "outage".into(),
         title: "No copy answers".into(),
         effect: "Its requests fail.".into(),
+        stops_all_tables: true,
         ..Finding::error(
             Check::Spaces,
             format!(
@@ -92,12 +94,14 @@ pub(super) fn missing_witness(status: &ClusterStatus, space: &SpaceBody) -> Opti
         return None;
     }
     let outsider = status.current().find(|(report, _)| space.copy(&report.name).is_none());
-    let remedy = outsider.map(|(report, _)| Remedy {
-        action: RemedyAction::AddWitness,
-        command: status
-            .command(&["spaces", "alter"])
-            .arg(&space.name)
-            .option("--witness", &report.name),
+    let remedy = outsider.map(|(report, _)| {
+        let witness = &report.name;
+        Remedy::new(
+            RemedyAction::AddWitness,
+            format!("Make {witness} the witness"),
+            "It then learns the names and definitions of the space's tables.",
+            status.command(&["spaces", "alter"]).arg(&space.name).option("--witness", witness),
+        )
     });
     Some(Finding {
         remedies: Vec::from_iter(remedy),

@@ -15,7 +15,7 @@ const SHARED_IDS: [&str; 8] =
 
 /// The findings so far. Their words do not name their spaces yet.
 pub(super) struct MergedFindings<'a> {
-    /// The space that was asked. Only its tables count as `failing`.
+    /// The space that was asked. The tables of the others are named `SPACE/TABLE`.
     asked: &'a str,
     all: Vec<Finding>,
 }
@@ -35,13 +35,13 @@ impl<'a> MergedFindings<'a> {
         let earlier = self.all.len();
         for mut finding in findings {
             finding.assign(space);
+            if space != self.asked {
+                finding.qualify_tables(space);
+            }
             let mut known = self.all[..earlier].iter_mut();
             if let Some(known) = known.find(|known| known.covers(&finding, observer)) {
                 known.join(space, finding);
                 continue;
-            }
-            if space != self.asked {
-                finding.failing.clear();
             }
             self.all.push(finding);
         }
@@ -64,6 +64,16 @@ impl Finding {
         self.spaces = vec![space.to_owned()];
         for remedy in &mut self.remedies {
             remedy.command = remedy.command.clone().in_space(space);
+        }
+    }
+
+    fn qualify_tables(&mut self, space: &str) {
+        let qualified = |table: &String| format!("{space}/{table}");
+        self.failing = self.failing.iter().map(qualified).collect();
+        let affected = self.effects.iter_mut().flat_map(|effect| &mut effect.names);
+        let mended = self.remedies.iter_mut().flat_map(|remedy| &mut remedy.tables);
+        for table in affected.chain(mended) {
+            *table = qualified(table);
         }
     }
 
@@ -100,9 +110,11 @@ impl Finding {
         if !other.failing.is_empty() && self.problem != other.problem {
             let tables: Vec<_> = other.failing.iter().map(String::as_str).collect();
             let tables = format::abridge(&tables);
-            self.problem =
-                format!("{}; requests to {tables} fail in the space {space}", self.problem);
+            self.problem = format!("{}; requests to {tables} fail", self.problem);
         }
+        self.effects.append(&mut other.effects);
+        self.failing.append(&mut other.failing);
+        self.stops_all_tables |= other.stops_all_tables;
     }
 
     /// Names the spaces, unless the finding concerns only `default`.

@@ -2,8 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::{NAMES, changed, findings, healthy, lose};
-use crate::{Check, Finding, Severity};
+use super::homes::without;
+use super::{NAMES, changed, findings};
+use crate::{Check, Finding, Severity, by_cause};
 
 fn journal(level: &str, used: u64, full_in_s: Option<u64>) -> Value {
     json!({
@@ -114,55 +115,72 @@ fn a_burst_of_refusals_is_no_alarm() {
     assert!(with_capacity(&json!({"resources": [], "refusals": refusals})).is_empty());
 }
 
-/// Returns the finding of a cluster whose regions `a` and `b` both wait for `c`.
-fn waiting_for_c(mut cluster: Value) -> Finding {
-    for (index, full_in_s) in [None, Some(28_800)].into_iter().enumerate() {
+/// Returns the findings of a cluster whose regions `a` and `b` both wait for `c`. The journal of `b` has `level`.
+fn all_waiting_for_c(mut cluster: Value, level: &str) -> Vec<Finding> {
+    for (index, level, full_in_s) in [(0, "ok", None), (1, level, Some(28_800))] {
         let held = json!({
             "members": ["c"], "since_s": 4_000, "uncollected_items": 123_456, "resource": "journal",
             "resources": ["journal"], "full_in_s": full_in_s,
         });
         cluster["regions"][index]["capacity"] =
-            json!({"resources": [journal("ok", 1, None)], "held": held});
+            json!({"resources": [journal(level, 1, None)], "held": held});
     }
-    only(findings(cluster, &[]).into_iter().filter(|it| it.check == Check::Capacity).collect())
+    findings(cluster, &[])
+}
+
+fn waiting_for_c(cluster: Value, level: &str) -> Finding {
+    only(all_waiting_for_c(cluster, level).into_iter().filter(|it| it.id == "held-c").collect())
 }
 
 #[test]
 fn an_absent_member_is_one_finding_about_the_region_that_is_full_first() {
-    let mut cluster = healthy(&NAMES);
-    lose(&mut cluster, "c");
-    let held = waiting_for_c(cluster);
     assert_eq!(
-        held.problem,
+        waiting_for_c(without(&NAMES, &["c"]), "ok").problem,
         "b has waited 67 minutes for c, and keeps the deleted items, tombstones and journal of \
          123,456 writes for it; at this rate b is full in 8 hours, at its limit for the journal"
     );
-    assert!(held.advice.contains("afterwards `tombolo export-unshipped` on its directory"));
-    assert!(held.remedy().ends_with("run `tombolo members remove c --admin-url http://a:2`."));
+}
+
+#[test]
+fn far_from_a_limit_the_growth_is_a_consequence_of_the_outage_and_offers_no_removal() {
+    let outage = only(by_cause(all_waiting_for_c(without(&NAMES, &["c"]), "ok")));
+    assert_eq!(outage.title, "c is unreachable");
+    let held = only(outage.consequences);
+    assert_eq!(held.remedy(), "No limit is near yet. The growth ends with the return of c.");
+}
+
+#[test]
+fn near_a_limit_the_removal_is_offered_with_its_cost() {
+    assert_eq!(
+        waiting_for_c(without(&NAMES, &["c"]), "warning").remedy(),
+        "A limit is near. Bring c back, or raise the limit. Otherwise remove each region that stays \
+         away. To do so, run `tombolo members remove c --admin-url http://a:2`. This cannot be \
+         undone: c can then return only empty. Writes that only it has stay in its directory, where \
+         `tombolo export-unshipped` finds them."
+    );
 }
 
 #[test]
 fn no_command_removes_a_member_while_the_agreement_has_no_leader() {
-    let mut cluster = healthy(&NAMES);
-    lose(&mut cluster, "c");
+    let mut cluster = without(&NAMES, &["c"]);
     cluster["regions"][0]["members"]["agreement"]["leader"] = Value::Null;
-    let held = waiting_for_c(cluster);
+    let held = waiting_for_c(cluster, "warning");
     assert!(held.remedies.is_empty());
-    assert!(held.advice.ends_with("The agreement must have a leader first."));
+    assert!(held.advice.ends_with("A removal needs a majority of regions."));
 }
 
 #[test]
 fn no_command_removes_a_member_that_another_region_reaches() {
     let paused = json!({"state": "paused", "reason": "paused here"});
-    let held = waiting_for_c(changed(&[("/0/links/links/1", &paused)]));
-    assert!(held.remedies.is_empty() && held.advice.contains("`tombolo members remove` ends it"));
+    let held = waiting_for_c(changed(&[("/0/links/links/1", &paused)]), "warning");
+    assert_eq!(held.remedy(), "A limit is near. Bring c back, or raise the limit.");
 }
 
 #[test]
 fn no_command_removes_a_member_that_copies_a_snapshot() {
     let copying = json!({"state": "needs_snapshot"});
     let cluster = changed(&[("/0/links/links/1", &copying), ("/1/links/links/1", &copying)]);
-    assert!(waiting_for_c(cluster).remedies.is_empty());
+    assert!(waiting_for_c(cluster, "warning").remedies.is_empty());
 }
 
 #[test]

@@ -6,14 +6,14 @@ use tombolo_bodies::tables::TableBody;
 use super::{NAMES, findings, healthy, lose};
 use crate::{Check, ClusterStatus, Severity, by_cause, refused_move};
 
-fn table(name: &str, home: &str, acks: &str) -> TableBody {
+pub(super) fn table(name: &str, home: &str, acks: &str) -> TableBody {
     let followers = (acks == "semi_sync").then_some(1);
     let strategy =
         json!({"mode": "leader_follower", "home": home, "acks": acks, "followers": followers});
     super::table_with(name, &strategy)
 }
 
-fn without(names: &[&str], lost: &[&str]) -> Value {
+pub(super) fn without(names: &[&str], lost: &[&str]) -> Value {
     let mut cluster = healthy(names);
     for name in lost {
         lose(&mut cluster, name);
@@ -34,12 +34,16 @@ fn a_dead_home_is_an_error_whose_only_remedy_is_a_failover() {
     let checks: Vec<_> = found.iter().map(|it| (it.severity, it.check)).collect();
     assert_eq!(checks, [(Severity::Error, Check::Reachability), (Severity::Error, Check::Tables)]);
     assert_eq!(found[1].problem, "writes to t fail, because the home c is unreachable");
-    let command = "`tombolo failover t --to a --unplanned --admin-url http://a:2`.";
-    assert!(found[1].remedy().ends_with(command));
+    let remedy = "If c stays down, fail its tables over. To do so, run \
+        `tombolo failover t --to a --unplanned --admin-url http://a:2`. \
+        Writes that only c has are missing until it returns.";
+    assert_eq!(found[1].remedy(), remedy);
 
     let grouped = by_cause(found);
     assert_eq!(grouped.len(), 1);
-    assert!(grouped[0].is_error() && grouped[0].remedy().ends_with(command));
+    assert!(grouped[0].is_error());
+    assert_eq!(grouped[0].advice, "Start c, or mend its network. It then catches up by itself.");
+    assert_eq!(grouped[0].consequences[0].remedy(), remedy);
 }
 
 #[test]
@@ -54,7 +58,7 @@ fn a_dead_home_stays_lost_after_the_journal_has_dropped_its_changes() {
     assert_eq!(grouped.len(), 1, "{grouped:#?}");
     assert_eq!(grouped[0].title, "c is unreachable");
     assert!(grouped[0].problem.contains("no answer, and it will need a snapshot"));
-    assert!(grouped[0].remedy().contains("`tombolo failover t --to a --unplanned"));
+    assert!(grouped[0].consequences[0].remedy().contains("`tombolo failover t --to a --unplanned"));
 }
 
 #[test]
@@ -132,7 +136,8 @@ fn a_table_away_from_a_fit_declared_home_gets_a_notice_with_both_remedies() {
     let expected = [
         "table t has its home in b, away from its declared home c",
         "To keep it there, run `tombolo tables alter t --home b`. Otherwise move it back. \
-         To do so, run `tombolo failover --back t --admin-url http://a:2`.",
+         To do so, run `tombolo failover --back t --admin-url http://a:2`. \
+         Writes wait for a moment. None is lost.",
     ];
     assert_eq!(notices(healthy(&NAMES), "c"), expected);
 

@@ -52,7 +52,7 @@ fn a_dead_region_gives_one_finding_for_all_spaces() {
     assert_found(
         cluster,
         &others,
-        &[("spaces default, x and y: a and b cannot reach c", "that c runs")],
+        &[("spaces default, x and y: a and b cannot reach c", "Start c")],
     );
 }
 
@@ -67,7 +67,7 @@ fn a_shared_finding_keeps_the_command_of_each_space() {
     assert_found(
         listing(&[listed("x"), listed("y")]),
         &["x", "y"].map(|name| examined(name, leaderless)),
-        &[("spaces x and y: the agreement has no leader", commands)],
+        &[("spaces x and y: there is no majority of regions without c", commands)],
     );
 }
 
