@@ -325,7 +325,7 @@ tests:
           - exp_labels: { severity: warning, job: tombolo, instance: a, peer: c }
             exp_annotations:
               summary: "a keeps deleted items, tombstones and journal while c is away"
-              description: "Its disk is full in 8h 0m 0s. Its journal is full in 10m 0s. Bring c back, or run `tombolo members remove c`."
+              description: "Its disk is full in 8h 0m 0s. Its journal is full in 10m 0s. Bring c back. Near a limit, `tombolo status` offers its removal, which cannot be undone."
               runbook: docs/alerts/collection-held.md
 
   - name: TomboloStorageFull
@@ -712,5 +712,5 @@ tests:
           - exp_labels: { severity: warning, instance: a, peer: b, space: eu }
             exp_annotations:
               summary: "a keeps deleted items, tombstones and journal while b is away (space eu)"
-              description: "Its journal is full in 2m 0s. Bring b back, or run `tombolo members remove b --space eu`."
+              description: "Its journal is full in 2m 0s. Bring b back. Near a limit, `tombolo status --space eu` offers its removal, which cannot be undone."
               runbook: docs/alerts/collection-held.md

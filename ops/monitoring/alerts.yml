@@ -236,7 +236,7 @@ groups:
             {{ range printf "tombolo_capacity_full_in_seconds{job=%q,instance=%q,space=%q,resource=~'disk|journal|largest_item'}"
             $labels.job $labels.instance $labels.space | query | sortByLabel "resource" -}}
             Its {{ .Labels.resource }} is full in {{ .Value | humanizeDuration }}. {{ end -}}
-            Bring {{ $labels.peer }} back, or run `tombolo members remove {{ $labels.peer }}{{ with $labels.space }} --space {{ . }}{{ end }}`.
+            Bring {{ $labels.peer }} back. Near a limit, `tombolo status{{ with $labels.space }} --space {{ . }}{{ end }}` offers its removal, which cannot be undone.
           runbook: docs/alerts/collection-held.md
 
   - name: tombolo-storage

@@ -3,9 +3,11 @@
 mod access;
 mod backups;
 mod changes;
+mod choice;
 mod client_args;
 mod demo;
 mod forks;
+mod help;
 mod import;
 mod items;
 mod operators;
@@ -18,14 +20,17 @@ mod simulate;
 mod space;
 mod spaces;
 mod strategy;
+mod suggestion;
 mod tables;
 mod time;
+mod tips;
 mod ttl;
 mod unshipped;
 mod version;
 
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
+use std::{env, fs, io, process};
 
 use anyhow::Context as _;
 use clap::error::ErrorKind;
@@ -99,6 +104,11 @@ pub(crate) enum CliCommand {
     TestCluster,
     #[command(args = ClientArgs::hidden_except(&["output"]))]
     Init(Init),
+    /// Show the regions, what fails now, and what to do.
+    ///
+    /// It covers all spaces, unless --space names one. Exits with 0 whenever it gets the reports; scripts use
+    /// `tombolo doctor`.
+    Status,
     Doctor(Doctor),
     #[command(args = ClientArgs::hidden_except(&["space"]))]
     StorageCheck(StorageCheck),
@@ -215,11 +225,27 @@ pub(crate) struct HealthArgs {
     pub(crate) timeout_ms: u32,
 }
 
+/// Reads the arguments of this process. It exits after the help, and after a usage error.
+pub(crate) fn parse() -> Cli {
+    let mut program = help::command();
+    let matches = program.try_get_matches_from_mut(env::args_os());
+    match matches.and_then(|matches| Cli::checked(&matches)) {
+        Ok(cli) => cli,
+        Err(error)
+            if error.kind() == ErrorKind::MissingSubcommand && tips::is_of_first_word(&error) =>
+        {
+            // A failed write to standard error cannot be reported.
+            write!(io::stderr(), "{}", program.render_help()).ok();
+            process::exit(error.exit_code())
+        }
+        Err(error) => tips::revise(error, &program).exit(),
+    }
+}
+
 pub(crate) fn completions(shell: Shell) -> anyhow::Result<()> {
     let mut out = Vec::new();
     clap_complete::generate(shell, &mut Cli::command(), "tombolo", &mut out);
-    io::Write::write_all(&mut crate::output::LossyStdout, &out)
-        .context("cannot write to standard output")
+    crate::output::LossyStdout.write_all(&out).context("cannot write to standard output")
 }
 
 pub(crate) fn manual_pages(dir: &Path) -> anyhow::Result<()> {
@@ -230,7 +256,7 @@ pub(crate) fn manual_pages(dir: &Path) -> anyhow::Result<()> {
 
 /// Exits with a usage error, as the parser does. Checks that need all arguments use this.
 pub(crate) fn exit_with_usage_error(reason: &anyhow::Error) -> ! {
-    Cli::command().error(ErrorKind::ValueValidation, format!("{reason:#}")).exit()
+    help::command().error(ErrorKind::ValueValidation, format!("{reason:#}")).exit()
 }
 
 #[cfg(test)]
@@ -242,6 +268,7 @@ mod tests {
     #[test]
     fn the_command_line_is_consistent() {
         Cli::command().debug_assert();
+        help::command().debug_assert();
     }
 
     fn refused(arguments: &[&str]) -> Option<ErrorKind> {
@@ -282,7 +309,10 @@ mod tests {
     }
 
     fn help(command: &str) -> String {
-        Cli::try_parse_from(["tombolo", command, "--help"]).unwrap_err().to_string()
+        help::command()
+            .try_get_matches_from(["tombolo", command, "--help"])
+            .unwrap_err()
+            .to_string()
     }
 
     #[test]

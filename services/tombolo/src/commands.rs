@@ -10,6 +10,7 @@ mod doctor;
 mod export;
 mod failover;
 mod forks;
+mod gathering;
 mod import;
 mod init;
 mod item_row;
@@ -25,6 +26,7 @@ mod reports;
 mod resolvers;
 mod scan;
 mod spaces;
+mod status;
 mod tables;
 mod tokens;
 mod transact;
@@ -72,6 +74,7 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
     }
     let result = match command {
         CliCommand::Init(arguments) => init::run(&mut cx, arguments),
+        CliCommand::Status => status::run(&mut cx),
         CliCommand::Doctor(arguments) => doctor::run(&mut cx, arguments),
         CliCommand::Get(arguments) => items::get(&mut cx, arguments),
         CliCommand::Put(arguments) => items::put(&mut cx, arguments),

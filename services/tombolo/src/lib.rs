@@ -16,7 +16,6 @@ mod stored_spaces;
 
 use std::process::ExitCode;
 
-use clap::CommandFactory as _;
 use tombolo_server::{ServeOptions, logging};
 
 use crate::cli::{Cli, CliCommand};
@@ -24,8 +23,7 @@ use crate::client::CliClient;
 
 /// Runs the command that the arguments of this process name.
 pub fn run() -> ExitCode {
-    let parsed = Cli::checked(&Cli::command().get_matches());
-    let Cli { command, asking } = parsed.unwrap_or_else(|error| error.exit());
+    let Cli { command, asking } = cli::parse();
     asking.hide_token();
     let done = match &command {
         CliCommand::Serve(arguments) => tombolo_server::run(ServeOptions {

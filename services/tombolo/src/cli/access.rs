@@ -6,7 +6,10 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand, value_parser};
 use tombolo_bodies::tokens::GrantBody;
 use tombolo_causality::RegionId;
+use tombolo_replication::access::Scope;
 use tombolo_settings::ClusterId;
+
+use super::choice::Choice;
 
 /// The arguments of `tombolo tokens`.
 #[derive(Debug, Args)]
@@ -53,13 +56,14 @@ pub(crate) enum TokensSubcommand {
 pub(crate) struct CreateToken {
     /// The holder's name in the audit log.
     pub(crate) name: String,
-    /// Any of read, write, monitor, operate and administer.
+    /// The calls that the token may make.
     #[arg(
         long,
         alias = "scope",
         required_unless_present = "grants",
         value_delimiter = ',',
-        value_name = "A,B"
+        value_name = "A,B",
+        value_parser = Choice::of(Scope::ALL.map(Scope::name))
     )]
     pub(crate) scopes: Vec<String>,
     /// Names of tables, and starts of names followed by *. The default is all tables.

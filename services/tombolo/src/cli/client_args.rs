@@ -6,8 +6,10 @@ use std::path::PathBuf;
 use std::{env, process};
 
 use clap::{Arg, Args, Command, ValueEnum};
+use tombolo_replication::Consistency;
 use tombolo_replication::space::SpaceName;
 
+use super::choice::Choice;
 use crate::client::{Address, SessionSource, TokenSource};
 
 /// The API of the first region of a demo.
@@ -125,9 +127,8 @@ pub(crate) enum OutputFormat {
 /// The options of a read. The region chooses the defaults.
 #[derive(Debug, Default, Args)]
 pub(crate) struct ReadArgs {
-    /// The consistency level: `eventual`, `read_your_writes`, `monotonic_reads`, `session`, `bounded`,
-    /// `quorum` or `strong`.
-    #[arg(long, value_name = "LEVEL")]
+    /// The consistency level.
+    #[arg(long, value_name = "LEVEL", value_parser = Choice::of(Consistency::ALL.map(Consistency::name)))]
     pub(crate) consistency: Option<String>,
     /// How long the region may wait to meet the consistency level.
     #[arg(long, value_name = "MS")]

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
+use super::choice::Choice;
 use crate::client::Address;
 
 /// The action on links. The default lists them.
@@ -90,8 +91,8 @@ pub(crate) struct ConflictsArgs {
     /// List only conflicts on this key.
     #[arg(long, value_name = "KEY")]
     pub(crate) key: Option<String>,
-    /// List only conflicts in this state: open, restored or dismissed.
-    #[arg(long, value_name = "STATE")]
+    /// List only conflicts in this state.
+    #[arg(long, value_name = "STATE", value_parser = Choice::of(["open", "restored", "dismissed"]))]
     pub(crate) state: Option<String>,
     /// The maximum number of conflicts. Defaults to all.
     #[arg(long, value_name = "N")]

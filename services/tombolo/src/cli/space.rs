@@ -97,6 +97,7 @@ impl CliCommand {
             | Self::Doctor(_)
             | Self::Failover(_)
             | Self::Links(_)
+            | Self::Status
             | Self::Verify => SpaceScope::All,
             Self::Audit(_) | Self::Counts | Self::Settings | Self::Verifications => from_admin,
             Self::Changes(_) | Self::Conflicts(_) => from_api,

@@ -2,6 +2,9 @@
 
 use clap::Args;
 use serde_json::Value;
+use tombolo_replication::Preset;
+
+use super::choice::Choice;
 
 const HEADING: &str = "Replication strategy";
 
@@ -23,6 +26,7 @@ pub(crate) struct StrategyArgs {
     pub(crate) group: Option<String>,
     /// Leader-follower: a write waits for no follower (`async`), some (`semi_sync`) or all (`sync`).
     #[arg(long, value_name = "ACKS", help_heading = HEADING)]
+    #[arg(value_parser = Choice::of(["async", "semi_sync", "sync"]))]
     pub(crate) acks: Option<String>,
     /// Leader-follower: the number of followers that a `semi_sync` write waits for.
     #[arg(long, value_name = "N", help_heading = HEADING)]
@@ -30,9 +34,9 @@ pub(crate) struct StrategyArgs {
     /// Leader-follower: how long the home may be unreachable before another region takes over.
     #[arg(long, value_name = "MS|off", value_parser = delay_or_off, help_heading = HEADING)]
     pub(crate) failover_after_ms: Option<Value>,
-    /// Quorum: a preset for N, W and R: `balanced`, `write_heavy` or `read_heavy`.
+    /// Quorum: a preset for N, W and R.
     #[arg(long, value_name = "NAME", conflicts_with_all = LEADER_FOLLOWER, help_heading = HEADING)]
-    #[arg(conflicts_with_all = ["n", "w", "r"])]
+    #[arg(conflicts_with_all = ["n", "w", "r"], value_parser = Choice::of(Preset::ALL.map(Preset::name)))]
     pub(crate) preset: Option<String>,
     /// Quorum: the number of regions that hold the table.
     #[arg(short, long, conflicts_with_all = LEADER_FOLLOWER, help_heading = HEADING)]

@@ -1,7 +1,11 @@
 //! The arguments of the commands on tables.
 
 use clap::{Args, Subcommand};
+use tombolo_datatypes::DataType;
+use tombolo_replication::{Consistency, EvictionPolicy};
+use tombolo_resolvers::ResolverKind;
 
+use super::choice::Choice;
 use super::{StrategyArgs, TimeToLive};
 
 /// The action on tables. The default lists them.
@@ -47,14 +51,14 @@ pub(crate) enum TablesSubcommand {
 pub(crate) struct Define {
     /// The table's name.
     pub(crate) name: String,
-    /// The data type of its items: register, document, counter, `bounded_counter`, …
-    #[arg(long, value_name = "TYPE")]
+    /// The data type of its items.
+    #[arg(long, value_name = "TYPE", value_parser = Choice::of(DataType::ALL.map(DataType::name)))]
     pub(crate) r#type: String,
     /// All regions of the table's space. To keep a table in fewer regions, see `tombolo spaces`.
     #[arg(long, value_delimiter = ',', value_name = "A,B,C")]
     pub(crate) regions: Option<Vec<String>>,
     /// The default consistency of reads.
-    #[arg(long, value_name = "LEVEL")]
+    #[arg(long, value_name = "LEVEL", value_parser = Choice::of(Consistency::ALL.map(Consistency::name)))]
     pub(crate) consistency: Option<String>,
     /// The types and resolvers of a document's fields, such as {"/views":{"type":"counter"}}.
     #[arg(long, value_name = "JSON")]
@@ -81,7 +85,7 @@ pub(crate) struct Alter {
     /// The table's name.
     pub(crate) name: String,
     /// The default consistency of reads.
-    #[arg(long, value_name = "LEVEL")]
+    #[arg(long, value_name = "LEVEL", value_parser = Choice::of(Consistency::ALL.map(Consistency::name)))]
     pub(crate) consistency: Option<String>,
     /// Declare further fields of a document, such as {"/views":{"type":"counter"}}.
     #[arg(long, value_name = "JSON")]
@@ -98,9 +102,8 @@ pub(crate) struct Alter {
 /// The parts of a definition that both `define` and `alter` set.
 #[derive(Debug, Default, Args)]
 pub(crate) struct SchemaArgs {
-    /// The rule that resolves concurrent writes: `last_write_wins`, merge, custom, … An existing table can move
-    /// only to custom.
-    #[arg(long, value_name = "NAME")]
+    /// The rule that resolves concurrent writes. Each type has its own. An existing table can move only to custom.
+    #[arg(long, value_name = "NAME", value_parser = Choice::of(ResolverKind::ALL.map(ResolverKind::name)))]
     pub(crate) resolver: Option<String>,
     /// The installed function that resolves concurrent writes. Implies --resolver custom.
     #[arg(long, value_name = "NAME")]
@@ -118,8 +121,8 @@ pub(crate) struct SchemaArgs {
     /// Make a redis table a cache, which evicts its least recently used keys beyond this size, such as 256MiB or 2GB.
     #[arg(long, value_name = "SIZE|none")]
     pub(crate) bytes_max: Option<SizeBound>,
-    /// The keys that a cache evicts: allkeys-lru, the default, or volatile-lru for only those with a TTL.
-    #[arg(long, value_name = "POLICY")]
+    /// The keys that a cache evicts: any by default, or with volatile-lru only those with a TTL.
+    #[arg(long, value_name = "POLICY", value_parser = Choice::of(EvictionPolicy::ALL.map(EvictionPolicy::name)))]
     pub(crate) eviction: Option<String>,
     /// Add an index over these JSON pointers, separated by commas or as a JSON array. Repeat it for more.
     /// `/lines/*/sku` leads through an array.

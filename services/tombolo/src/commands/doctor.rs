@@ -83,7 +83,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Doctor) -> Result<(),
     })
 }
 
-fn to_json(finding: &Finding) -> Value {
+pub(super) fn to_json(finding: &Finding) -> Value {
     json!({
         "severity": finding.severity.name(),
         "check": finding.check.name(),
@@ -93,7 +93,7 @@ fn to_json(finding: &Finding) -> Value {
     })
 }
 
-fn with_advice(failure: CliError) -> CliError {
+pub(super) fn with_advice(failure: CliError) -> CliError {
     let advice = match &failure {
         CliError::Refused(problem)
             if problem.status == 404 && problem.code() != Some("no_such_space") =>

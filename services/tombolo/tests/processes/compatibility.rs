@@ -9,7 +9,9 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use self::facts::Facts;
-use crate::support::{Distance, LocalCluster, NAMES, WAIT_TIMEOUT, tombolo, until};
+use crate::support::{
+    Distance, LocalCluster, NAMES, WAIT_TIMEOUT, listed_commands, tombolo, until,
+};
 
 /// This variable names a release to record from `TOMBOLO_BIN`.
 const RECORD: &str = "TOMBOLO_RECORD";
@@ -142,6 +144,9 @@ fn read_command(path: &[&str], facts: &mut Facts) {
             its_facts.split(' ').for_each(|fact| facts.add(&command, fact));
         }
     }
+    for name in listed_commands(&help) {
+        read_command(&[path, &[name]].concat(), facts);
+    }
     for line in help.lines() {
         let Some(entry) = line.strip_prefix("  ") else {
             section = line;
@@ -150,9 +155,7 @@ fn read_command(path: &[&str], facts: &mut Facts) {
         let head = entry.trim_start().split("  ").next().unwrap();
         let is_description = entry.starts_with("     ");
         if !is_description {
-            if section == "Commands:" && head != "help" {
-                read_command(&[path, &[head]].concat(), facts);
-            } else if section == "Arguments:" {
+            if section == "Arguments:" {
                 position += 1;
                 argument = format!("${position}");
                 facts.add(&command, &argument);
@@ -169,6 +172,15 @@ fn read_command(path: &[&str], facts: &mut Facts) {
         }
         if let Some(variable) = note("[env: ", '=') {
             facts.add(&command, variable);
+        }
+        // A client option has a short form of both notes.
+        if let Some(variable) = note("[TOMBOLO_", ']') {
+            facts.add(&command, format!("TOMBOLO_{}", variable.split(',').next().unwrap()));
+        }
+        for choice in note("--output <", '>').into_iter().flat_map(|it| it.split('|')) {
+            if choice != "FORMAT" {
+                facts.add(&command, format!("--output={choice}"));
+            }
         }
     }
 }

@@ -68,6 +68,7 @@ mod slow_link;
 mod snapshots;
 mod spaces;
 mod state_transfer;
+mod status;
 mod stop;
 mod storm;
 mod strategies;

@@ -1,4 +1,4 @@
-//! `tombolo man` writes the manual pages that the packages hold.
+//! The help, and the manual pages that `tombolo man` writes for the packages.
 
 use std::fs;
 
@@ -21,4 +21,11 @@ fn commands_and_subcommands_get_pages_without_the_environment_s_values() {
     }
     let refused = CliRun::standalone(&["man", dir.join("tombolo.1").to_str().unwrap()]).expect(1);
     assert!(refused.errors.contains("cannot write manual pages to"), "{refused:?}");
+}
+
+#[test]
+fn without_a_command_the_help_goes_to_standard_error() {
+    let bare = CliRun::standalone(&[]).expect(2);
+    assert_eq!(bare.errors, CliRun::standalone(&["--help"]).expect(0).out);
+    assert_eq!(bare.out, "");
 }

@@ -56,9 +56,11 @@ fn examine(
     Ok(refused_move(&status, &tables, to, refusal))
 }
 
-/// Puts each command on a line of its own.
+/// Gives the advice with its cost, and then each command on a line of its own.
 fn describe(finding: &Finding) -> String {
-    let mut lines = vec![plain(&finding.advice)];
+    let mut costs: Vec<_> = finding.remedies.iter().map(|remedy| remedy.cost.as_str()).collect();
+    costs.dedup();
+    let mut lines = vec![plain(&format!("{} {}", finding.advice, costs.join(" ")))];
     lines.extend(finding.remedies.iter().map(|remedy| format!("  {}", remedy.command)));
     lines.join("\n")
 }

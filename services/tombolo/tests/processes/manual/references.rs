@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::page::{ManualPage, curl_request, shell_words};
-use crate::support::{CliRun, RunningDemo, base_port, tombolo};
+use crate::support::{CliRun, RunningDemo, base_port, listed_commands, tombolo};
 
 /// Fails with every snippet of the manual that `is_valid` rejects.
 fn assert_all_snippets(mut is_valid: impl FnMut(&str) -> bool) {
@@ -27,13 +27,10 @@ impl HelpTexts {
     }
 
     fn subcommands(&mut self, command: &[&str]) -> Vec<&str> {
-        let list = self.get(command).lines().skip_while(|line| *line != "Commands:").skip(1);
-        let entries = list.take_while(|line| !line.is_empty());
-        let names = entries.flat_map(|line| {
-            let alias = line.split_once("[alias: ").and_then(|(_, alias)| alias.strip_suffix(']'));
-            line.split_whitespace().next().into_iter().chain(alias)
-        });
-        names.collect()
+        let help = self.get(command);
+        let aliases =
+            help.lines().filter_map(|line| line.split_once("[alias: ")?.1.strip_suffix(']'));
+        listed_commands(help).into_iter().chain(aliases).collect()
     }
 
     /// Returns false if the snippet runs `tombolo` with an unknown command or option.

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use tombolo_harness::postgres::Server;
 
 use super::create;
-use crate::support::{CliRun, Distance, LocalCluster, LocalRegion, free_address, home_at};
+use crate::support::{
+    CliRun, Distance, LocalCluster, LocalRegion, free_address, home_at, listed_commands,
+};
 
 #[derive(Clone, Copy, Debug)]
 enum Expected {
@@ -83,6 +85,7 @@ const WHILE_RUNNING: &[Step] = &[
     ("backup", "DIR/first", Names(0)),
     ("backup", "DIR/spaces/europe/first --space europe", Covers),
     ("backups", "DIR", Covers),
+    ("status", "--space europe", Covers),
     ("doctor", "", Covers),
     ("verify", "", Covers),
     ("failover", "--from a --to b", Covers),
@@ -148,10 +151,7 @@ fn every_command_covers_a_space_or_names_it() {
 /// Returns the commands below `path` that have no subcommands, as the help lists them.
 fn commands(path: &[&str]) -> BTreeSet<String> {
     let help = CliRun::standalone(&[path, &["-h"]].concat()).expect(0).out;
-    let list = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-    let entries = list.take_while(|line| !line.is_empty()).filter(|line| !line.starts_with("   "));
-    let names = entries.filter_map(|line| line.split_whitespace().next());
-    let names = names.filter(|name| *name != "help");
+    let names = listed_commands(&help).into_iter();
     let below: BTreeSet<_> = names.flat_map(|name| commands(&[path, &[name]].concat())).collect();
     if below.is_empty() { BTreeSet::from([path.join(" ")]) } else { below }
 }
