@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::iter;
 
+use crate::cause::AlarmSubject;
 use crate::finding::Finding;
 use crate::format;
 use crate::impact::ImpactLevel;
@@ -77,7 +78,10 @@ impl<'a> AlarmSummary<'a> {
         };
         let steps = alarm.consequences.iter();
         let steps = steps.map(|finding| Step { finding, remedies: beside_no_table(finding) });
-        let notes = alarm.consequences.iter().filter(|finding| finding.remedies.is_empty());
+        // The title of an isolated region says already that it reaches no peer.
+        let is_news = |finding: &&Finding| !matches!(finding.fault, AlarmSubject::Lost(_));
+        let notes = alarm.consequences.iter().filter(is_news);
+        let notes = notes.filter(|finding| finding.remedies.is_empty());
         Self {
             remedies: beside_no_table(alarm),
             tables: by_effect.into_iter().map(line).collect(),

@@ -85,6 +85,10 @@ impl Finding {
         if self.problem == other.problem && self.advice == other.advice {
             return true;
         }
+        if let AlarmSubject::Paused { at, peer, .. } = &other.fault {
+            let is_same = |known_at, known_peer| known_at == at && known_peer == peer;
+            return matches!(&self.fault, AlarmSubject::Paused { at, peer, .. } if is_same(at, peer));
+        }
         let ends = match (&other.fault, other.id.strip_prefix("witness-")) {
             (_, Some(witness)) => [observer, witness],
             (AlarmSubject::Lost(peer), _) => [observer, peer],

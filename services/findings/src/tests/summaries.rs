@@ -118,8 +118,9 @@ fn without_a_majority_the_promotion_is_a_step_of_the_one_alarm() {
         "failing t: No writes or strong reads, as the home is c.",
         "No majority of regions",
         "[Promote a] If they still run, the cluster splits, and each side decides by itself.",
+        "(Tables have lost their home c)",
     ];
-    assert_eq!(lines[..5], expected);
+    assert_eq!(lines, expected);
 }
 
 #[test]
@@ -154,6 +155,22 @@ fn a_table_of_another_space_has_its_own_line_and_remedy() {
         "working orders: ",
     ];
     assert_eq!(shown(without(&NAMES, &["c"]), &[table("orders", "a", "async")], &others), expected);
+}
+
+#[test]
+fn a_pause_is_one_alarm_although_it_stops_a_table_in_only_one_space() {
+    let paused = json!({"state": "paused", "reason": "paused here"});
+    let mut space = healthy(&["a", "c"]);
+    space["regions"][0]["region"]["space"] = json!("eu");
+    for member in ["state", "reason"] {
+        space["regions"][0]["links"]["links"][0][member] = paused[member].clone();
+    }
+    let reports = Ok((status(space), vec![table("orders", "c", "async")]));
+    let others = [ExaminedSpace { name: "eu".into(), reports }];
+    let lines = shown(changed(&[("/0/links/links/1", &paused)]), &[], &others);
+    assert_eq!(lines.iter().filter(|line| line.contains(" is paused")).count(), 1, "{lines:#?}");
+    assert_eq!(lines.iter().filter(|line| line.starts_with("[Resume")).count(), 2, "{lines:#?}");
+    assert!(lines.last().unwrap().starts_with("failing eu/orders: No writes"), "{lines:#?}");
 }
 
 #[test]
