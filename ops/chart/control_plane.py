@@ -17,7 +17,7 @@ CORE = "/api/v1/namespaces/default"
 CONTROLLERS = "statefulset,job,disruption,serviceaccount,garbagecollector,persistentvolume-binder,pvc-protection"
 # The scheduler prefers the larger machine, unless something keeps pods apart.
 MACHINES = {"large": 64, "small": 4}
-VOLUMES = 8
+VOLUMES = 10
 
 
 def run(*command: str | pathlib.Path, stdin: str = "") -> str:

@@ -3,6 +3,7 @@
 import json
 import pathlib
 import ssl
+import subprocess
 import urllib.request
 from typing import Any
 
@@ -206,6 +207,27 @@ def unready_pod(kubelet: Kubelet) -> None:
     region.uninstall()
 
 
+def founders(kubelet: Kubelet) -> None:
+    run(kubelet.binary, "init", "first=127.0.0.1:7403", "second=127.0.0.1:7413", "--dir=founders")
+    first = Release(kubelet, "founders/first")
+    first.install(stopPauseSeconds=0)
+    first.tombolo("members")
+    health = [str(kubelet.binary), "health", "--config=founders/first/tombolo.toml"]
+    refusal = subprocess.run(health, capture_output=True, text=True, check=False).stderr
+    expect(f"the lone founder waits, by {refusal!r}", "began empty" in refusal, True)
+    for listener, is_published in {"replication": True, "admin": True, "api": False}.items():
+        spec = call("GET", f"{CORE}/services/first-{listener}")["spec"]
+        expect(f"the Service {listener} leads to it", spec.get("publishNotReadyAddresses", False), is_published)
+
+    second = Release(kubelet, "founders/second", 7411)
+    second.install(ports={"api": 7411, "admin": 7412, "replication": 7413}, stopPauseSeconds=0)
+    first.wait_ready()
+    second.wait_ready()
+    first.write(1, copies=2)
+    second.uninstall()
+    first.uninstall()
+
+
 def larger_volume(kubelet: Kubelet) -> None:
     growing = {"metadata": {"name": "growing"}, "provisioner": "example.com/own", "allowVolumeExpansion": True}
     call("POST", "/apis/storage.k8s.io/v1/storageclasses", growing)
@@ -318,4 +340,4 @@ def database(kubelet: Kubelet) -> None:
     region.uninstall()
 
 
-ALL = [values, files, unready_pod, larger_volume, certificates, database]
+ALL = [values, files, unready_pod, founders, larger_volume, certificates, database]

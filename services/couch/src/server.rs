@@ -32,7 +32,7 @@ pub(crate) fn answer(
             "uuid": uuid,
             "vendor": {"name": "Tombolo", "version": env!("CARGO_PKG_VERSION"), "region": region.name().as_str()},
         }),
-        ServerCall::Up if region.is_ready() => json!({"status": "ok"}),
+        ServerCall::Up if region.is_serving() => json!({"status": "ok"}),
         ServerCall::Up => {
             let reason = "The region is not ready for writes";
             return Err(CouchError::new(

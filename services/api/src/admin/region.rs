@@ -12,7 +12,7 @@ use tombolo_bodies::region::{
     NodeBody, RegionBody, ResourcesBody, SecurityBody,
 };
 use tombolo_causality::{CollectFew as _, VersionVector};
-use tombolo_region::{Deficit, Deficits, Impairment, Region};
+use tombolo_region::{Deficit, Deficits, Impairment, Region, SubmitError};
 use tombolo_replication::access::Grants;
 use tombolo_settings::ListenerUrl;
 use tombolo_storage::{NodeRecord, View};
@@ -170,15 +170,18 @@ pub(crate) fn live(responses: &ResponseHeaders) -> HttpResponse {
     responses.serialize(StatusCode::OK, &body)
 }
 
-/// Answers `GET /readyz` with 200 if the region accepts commands. Peers do not affect it.
+/// Answers `GET /readyz` with 200 if the region accepts writes. Peers affect it only in a region that began empty.
 pub(crate) fn ready(cx: &ApiContext, request: &ApiRequest<'_>) -> Result<HttpResponse, Problem> {
-    if cx.region.health().is_ready() {
-        let holds_lease = cx.nodes.as_ref().map(|_| request.relayed().is_none());
-        let body = HealthBody { status: "ready".to_owned(), holds_lease };
-        Ok(cx.responses.serialize(StatusCode::OK, &body))
-    } else {
-        Err(Problem::NotReady { region: cx.region.name(), cause: cx.region.health().impairment() })
+    let health = cx.region.health();
+    if !health.is_ready() {
+        return Err(Problem::NotReady { region: cx.region.name(), cause: health.impairment() });
     }
+    if health.awaits_data() {
+        return Err(Problem::NodeNotReady { cause: SubmitError::Empty.to_string() });
+    }
+    let holds_lease = cx.nodes.as_ref().map(|_| request.relayed().is_none());
+    let body = HealthBody { status: "ready".to_owned(), holds_lease };
+    Ok(cx.responses.serialize(StatusCode::OK, &body))
 }
 
 /// Returns the holder, which is this process, and then the other nodes by name.

@@ -153,7 +153,7 @@ fn a_region_that_begins_empty_waits_for_others_that_are_just_starting() {
 }
 
 #[test]
-fn an_empty_region_behind_a_cut_is_ready_and_denies_no_data() {
+fn an_empty_region_behind_a_cut_is_not_ready_and_denies_no_data() {
     let mut cluster = LocalCluster::start_with(Distance::None, &listen_for_redis);
     cluster.at("a").define("notes", "register");
     cluster.at("a").put("notes", "k", 1);
@@ -165,8 +165,15 @@ fn an_empty_region_behind_a_cut_is_ready_and_denies_no_data() {
     let path = item("notes", "k");
     // The second start finds a directory.
     for _ in 0..2 {
-        cluster.at_mut("b").start_and_catch_up();
+        cluster.at_mut("b").start();
         let b = cluster.at("b");
+        eventually("it says why it is not ready", || {
+            let refusal = b.call("GET", "/readyz", None).expect(503);
+            assert_eq!(refusal["code"], "not_ready");
+            refusal["detail"].as_str().unwrap().contains("began empty")
+        });
+        assert!(b.metric("tombolo_ready") < 1.0);
+        assert_eq!(b.call("GET", "/couch/_up", None).status, 503);
         for path in [&*path, "/v1/tables", "/v1/changes", "/v1/conflicts", "/spaces/eu/v1/tables"] {
             assert_eq!(b.call("GET", path, None).expect(503)["code"], "catching_up", "{path}");
         }
@@ -191,4 +198,5 @@ fn an_empty_region_behind_a_cut_is_ready_and_denies_no_data() {
         reply.status == 200
     });
     assert_eq!(RespClient::to(b).ask("EXISTS lock"), "1");
+    b.wait_caught_up();
 }

@@ -58,6 +58,33 @@ fn a_region_and_a_witness_notify_systemd_of_their_start_and_stop() {
 }
 
 #[test]
+fn a_founder_notifies_systemd_alone_and_is_healthy_once_all_have_started() {
+    let folder = tempfile::tempdir().unwrap();
+    let base = base_port(2);
+    let line = format!("init a=127.0.0.1:{} b=127.0.0.1:{} --dir", base + 3, base + 13);
+    CliRun::standalone(&line.split(' ').chain(folder.path().to_str()).collect::<Vec<_>>())
+        .expect(0);
+    let [a, b] = ["a", "b"].map(|name| folder.path().join(name).join("tombolo.toml"));
+    let socket = UnixDatagram::bind(a.with_file_name("notify")).unwrap();
+    socket.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
+
+    let _first = serve(&a);
+    eventually("systemd hears of the start", || {
+        let mut bytes = [0; 512];
+        let length = socket.recv(&mut bytes).unwrap();
+        bytes[..length].starts_with(b"READY=1\n")
+    });
+    eventually("the check names the cause", || {
+        health(&a, "30000").expect(1).errors.contains("began empty")
+    });
+
+    let _second = serve(&b);
+    for config in [&a, &b] {
+        eventually("it is ready", || health(config, "30000").code == 0);
+    }
+}
+
+#[test]
 fn the_health_check_needs_neither_a_token_nor_an_authority() {
     let folder = tempfile::tempdir().unwrap();
     let configs = init(folder.path());

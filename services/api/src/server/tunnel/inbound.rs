@@ -134,7 +134,7 @@ pub(in crate::server) async fn answer(
             tunnel.record(TunnelUse::Requests { from });
             return answer_client(tunnels, &api, client, head, payload).await;
         }
-        (Ok(api), None) if api.cx().region.health().is_ready() => Readiness::Serving,
+        (Ok(api), None) if api.cx().region.restricted().is_serving() => Readiness::Serving,
         (Ok(_), None) => Readiness::Impaired,
         (Err(readiness), _) => readiness,
     };

@@ -27,7 +27,7 @@ fn report_health(region: &Region, out: &mut Section) {
     )
     .value(&[], region.settings().region.memory_bytes_max);
     out.gauge("tombolo_ready", "1 while the region accepts writes, else 0.")
-        .value(&[], region.health().is_ready());
+        .value(&[], region.restricted().is_serving());
     out.gauge(
         "tombolo_catching_up",
         "1 while the region waits for its peers' data and answers 503 catching_up, else 0.",
