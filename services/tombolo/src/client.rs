@@ -4,6 +4,7 @@
 //! bounded, and so are waits unless a call opts out.
 
 mod address;
+mod exported_admin;
 mod problem;
 mod resource;
 mod session;
@@ -25,6 +26,7 @@ use ureq::http::header::AUTHORIZATION;
 use ureq::http::{HeaderValue, Request, Response};
 
 pub(crate) use self::address::Address;
+use self::exported_admin::ExportedAdmin;
 pub(crate) use self::problem::ProblemReply;
 pub(crate) use self::resource::RestTarget;
 pub(crate) use self::session::{CliSession, SessionSource};
@@ -42,6 +44,7 @@ pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_mins(2);
 pub(crate) const ANSWER_BYTES_MAX: u64 = 64 << 20;
 
 const REGION: &str = "tombolo-region";
+const SERVED_BY: &str = "tombolo-served-by";
 const SESSION: &str = "tombolo-session";
 const SESSION_LOST: &str = "tombolo-session-lost";
 const WARNING: &str = "tombolo-warning";
@@ -56,6 +59,7 @@ pub(crate) struct CliClient {
     authorization: Option<HeaderValue>,
     session: CliSession,
     spaces: SpaceRoutes,
+    exported_admin: Option<ExportedAdmin>,
 }
 
 #[derive(Debug)]
@@ -154,6 +158,8 @@ pub(crate) struct RestReply {
     pub(crate) warnings: Vec<String>,
     /// The region that received the request.
     region: Option<String>,
+    /// The region that served it. An outsider of a space passes requests to a member.
+    pub(crate) served_by: Option<String>,
     url: String,
 }
 
@@ -189,7 +195,16 @@ impl CliClient {
         let ca = options.ca.clone();
         let spaces = SpaceRoutes::new(options);
         let authorization = options.token.as_ref().map(TokenSource::header).transpose()?.flatten();
-        Ok(Self { agents: Default::default(), connections, ca, authorization, session, spaces })
+        let exported_admin = ExportedAdmin::of(options);
+        Ok(Self {
+            agents: Default::default(),
+            connections,
+            ca,
+            authorization,
+            session,
+            spaces,
+            exported_admin,
+        })
     }
 
     /// Creates a client without the options of a command.
@@ -302,8 +317,9 @@ impl CliClient {
         })?;
         let warnings = response.headers().get_all(WARNING).iter();
         let warnings = warnings.map(|text| String::from_utf8_lossy(text.as_bytes()).into_owned());
-        let region = response.headers().get(REGION).and_then(|name| name.to_str().ok());
-        let region = region.map(str::to_owned);
-        Ok(RestReply { status, body, warnings: warnings.collect(), region, url })
+        let text = |name| Some(response.headers().get(name)?.to_str().ok()?.to_owned());
+        let region = text(REGION);
+        let served_by = text(SERVED_BY);
+        Ok(RestReply { status, body, warnings: warnings.collect(), region, served_by, url })
     }
 }

@@ -11,6 +11,7 @@ pub(crate) use tombolo_server::logging::plain;
 
 pub(crate) use self::grid::Grid;
 use crate::cli::OutputFormat;
+use crate::client::RestReply;
 
 /// The longest value in a table, in characters.
 const CHARS_MAX: usize = 60;
@@ -50,6 +51,13 @@ impl Printer {
     pub(crate) fn pin_note(&mut self, note: String) {
         print_note(&note);
         self.pinned = Some(note);
+    }
+
+    /// Tells people on standard error which region has served `reply`, and what it has done.
+    pub(crate) fn note_action(&self, reply: &RestReply, action: &str) {
+        if let (OutputFormat::Table, Some(region)) = (self.format, &reply.served_by) {
+            print_note(&plain(&format!("{region} {action}")));
+        }
     }
 
     /// Clears the screen of a terminal.

@@ -31,6 +31,9 @@ pub(crate) struct ClientArgs {
     /// The address of the region's admin listener. Defaults to the port of --url plus 1.
     #[arg(long, global = true, env = "TOMBOLO_ADMIN_URL", value_name = "URL", help_heading = HEADING)]
     admin_url: Option<Address>,
+    /// True if --url was typed, and the admin address comes from the environment.
+    #[arg(skip)]
+    pub(crate) has_mixed_addresses: bool,
     /// The space to work in. Without it, a command covers all spaces if its help says so, and otherwise uses `default`.
     #[arg(long, global = true, env = "TOMBOLO_SPACE", value_name = "NAME", help_heading = HEADING)]
     pub(crate) space: Option<SpaceName>,

@@ -48,6 +48,9 @@ impl Cli {
     /// Reads the parsed arguments, and keeps the space only for a command that uses it.
     pub(crate) fn checked(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let mut cli = Self::from_arg_matches(matches)?;
+        cli.asking.has_mixed_addresses = matches.value_source("url")
+            == Some(ValueSource::CommandLine)
+            && matches.value_source("admin_url") == Some(ValueSource::EnvVariable);
         let takes_space = !matches!(cli.command.space_scope(), SpaceScope::None);
         if matches.value_source("space") != Some(ValueSource::CommandLine) {
             // A shell exports the variable for its client commands, and also runs others.

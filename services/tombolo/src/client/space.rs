@@ -55,6 +55,7 @@ impl CliClient {
     /// Sends a request to its space. Any status but 2xx is a failure.
     #[expect(clippy::needless_pass_by_value, reason = "callers build each call in place")]
     pub(crate) fn send(&self, call: RestCall<'_>) -> Result<RestReply, CliError> {
+        self.check_exported_admin(call.address)?;
         let given = call.address.or_https_if(self.ca.is_some());
         let space = call.space.or(self.spaces.chosen).unwrap_or_default();
         if space.is_default() || call.resource.is_below(&CLUSTER_PATHS) {

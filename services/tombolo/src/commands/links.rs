@@ -1,5 +1,10 @@
 //! `tombolo links` lists, pauses, resumes and resyncs a region's links. Each space has links of its own.
 
+use std::thread;
+use std::time::{Duration, Instant};
+
+use serde::Deserialize;
+use serde_json::value::RawValue;
 use tombolo_bodies::links::{BreakerBody, BreakerTransitionBody, LinkBody, LinksBody};
 use tombolo_findings::format::list;
 use tombolo_replication::space::SpaceName;
@@ -10,6 +15,10 @@ use crate::cli::{LinksArgs, LinksSubcommand};
 use crate::client::{Address, CliClient, RestCall, RestReply, RestTarget};
 use crate::failure::CliError;
 use crate::output::{Grid, Printer, plain};
+
+/// A resumed link is down until it has dialled its peer, and then lags for a moment. The command waits this long.
+const RESUME_TIMEOUT: Duration = Duration::from_secs(2);
+const RESUME_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(super) const COLUMNS: [&str; 7] =
     ["PEER", "STATE", "LAG MS", "RTT MS", "PENDING", "BREAKER", "REASON"];
@@ -75,6 +84,48 @@ fn action(command: &LinksSubcommand) -> Option<(&str, &'static str)> {
     }
 }
 
+/// Says what a region has done for an action.
+fn outcome(command: &LinksSubcommand) -> Option<String> {
+    match command {
+        LinksSubcommand::List | LinksSubcommand::Breakers | LinksSubcommand::History => None,
+        LinksSubcommand::Pause { peer } => Some(format!("has paused its link to {peer}")),
+        LinksSubcommand::Resume { peer } => Some(format!("has resumed its link to {peer}")),
+        LinksSubcommand::Resync { peer } => Some(format!("has begun a resync with {peer}")),
+    }
+}
+
+/// Replaces the link in `reply` with its current report, until it has caught up or the time is up.
+///
+/// The link has been resumed in any case, so a failed call only ends the wait.
+fn await_link(
+    cx: &CommandContext<'_>,
+    space: Option<SpaceName>,
+    peer: &str,
+    reply: &mut RestReply,
+) {
+    let deadline = Instant::now() + RESUME_TIMEOUT;
+    while reply.read::<LinkBody>().is_ok_and(|link| matches!(&*link.state, "down" | "lagging")) {
+        thread::park_timeout(RESUME_POLL_INTERVAL);
+        let Some(link) = current_link(cx, space, peer) else { return };
+        reply.body = link;
+        if Instant::now() >= deadline {
+            return;
+        }
+    }
+}
+
+/// Returns the report of one link as the region wrote it, with any fields that this release lacks.
+fn current_link(cx: &CommandContext<'_>, space: Option<SpaceName>, peer: &str) -> Option<String> {
+    #[derive(Deserialize)]
+    struct RawLinks {
+        links: Vec<Box<RawValue>>,
+    }
+    let reply = LinksSubcommand::List.send(cx, space).ok()?;
+    let RawLinks { links } = reply.read().ok()?;
+    let is_wanted = |text: &&str| reply.parse::<LinkBody>(text).is_ok_and(|link| link.peer == peer);
+    links.iter().map(|link| link.get()).find(is_wanted).map(str::to_owned)
+}
+
 impl SpaceCommand for LinksSubcommand {
     fn purpose(&self) -> Purpose {
         if action(self).is_some() { Purpose::Change } else { Purpose::Report }
@@ -93,7 +144,11 @@ impl SpaceCommand for LinksSubcommand {
             }
             None => RestCall::new("GET", &admin, links),
         };
-        cx.client.send(call.in_space(space))
+        let mut reply = cx.client.send(call.in_space(space))?;
+        if let Self::Resume { peer } = self {
+            await_link(cx, space, peer, &mut reply);
+        }
+        Ok(reply)
     }
 
     fn visit(
@@ -123,8 +178,12 @@ impl SpaceCommand for LinksSubcommand {
         &self,
         printer: &mut Printer,
         reply: &RestReply,
-        _: Option<SpaceName>,
+        space: Option<SpaceName>,
     ) -> Result<(), CliError> {
+        // One note covers all spaces.
+        if let Some(done) = outcome(self).filter(|_| space.unwrap_or_default().is_default()) {
+            printer.note_action(reply, &done);
+        }
         let links = if action(self).is_some() { vec![reply.read()?] } else { read(reply)? };
         match self {
             Self::Breakers => return Ok(printer.grid(&mut breakers(&links))?),

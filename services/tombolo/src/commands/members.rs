@@ -114,6 +114,8 @@ fn promote(cx: &mut CommandContext<'_>, admin: &Address) -> Result<(), CliError>
         return Ok(cx.printer.line(&reply.body)?);
     }
     let PromotionBody { without, agreement } = reply.read()?;
+    let action = if without.is_empty() { "needs no promotion" } else { "is promoted" };
+    cx.printer.note_action(&reply, action);
     let result = if without.is_empty() {
         "a majority is reachable, so no promotion is needed; nothing was changed".to_owned()
     } else {

@@ -21,6 +21,8 @@ type PollResult = Result<(RestReply, RestReply), CliError>;
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &WatchArgs) -> Result<(), CliError> {
     let admin = [cx.options.admin()];
     let urls = if arguments.urls.is_empty() { &admin[..] } else { &arguments.urls };
+    // A poll would only show this failure, and go on.
+    urls.iter().try_for_each(|url| cx.client.check_exported_admin(url))?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         let mut signals = Signals::catch()?;

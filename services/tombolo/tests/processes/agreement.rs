@@ -134,7 +134,7 @@ fn an_operator_promotes_the_second_of_two_regions() {
     let b = cluster.at("b");
     assert!(!defines(b, "notes"));
     promote(b);
-    CliRun::at(b, &["members", "promote"]).expect(0);
+    CliRun::at(b, &["members", "promote"]).expect_note("b needs no promotion");
     assert_eq!(agreement(b)["voters"], json!(["b"]));
     assert!(agreement(b)["term"].as_u64() > needless["agreement"]["term"].as_u64());
     eventually("it agrees alone", || defines(b, "notes"));

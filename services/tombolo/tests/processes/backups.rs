@@ -172,7 +172,8 @@ fn a_refused_restore_has_an_exit_code_and_leaves_no_files() {
     cluster.at("a").define("notes", "register");
     cluster.at("b").put("notes", "k", 1);
     let path = root.path().join("b");
-    let shown = CliRun::at(cluster.at("b"), &["backup", path.to_str().unwrap()]).expect(0);
+    let shown = CliRun::at(cluster.at("b"), &["backup", path.to_str().unwrap()])
+        .expect_note("b has written a backup on its own machine");
     assert_eq!(shown.lines().len(), 2);
     assert!(shown.out.contains("ITEMS") && shown.out.contains(path.to_str().unwrap()), "{shown:?}");
     let outside = cluster.folder().join("elsewhere");

@@ -1,5 +1,6 @@
 //! Tests the output, streams and exit codes of the client commands.
 
+mod addresses;
 mod batches;
 mod confirmation;
 mod floors;
@@ -13,7 +14,9 @@ mod strategies;
 
 use serde_json::{Value, json};
 
-use crate::support::{CliRun, LocalCluster, LocalRegion, eventually, free_address};
+use crate::support::{
+    CliRun, LocalCluster, LocalRegion, eventually, free_address, mock_region, mock_response,
+};
 
 /// The table that a mock region shows.
 const MOCK_TABLE: &str = r#"{"name":"t","id":"a:1","type":"register","resolver":"last_write_wins",
@@ -195,8 +198,44 @@ fn links_are_listed_paused_and_resumed() {
     assert_eq!(run(&["links", "pause", "b", "-o", "json"]).json()["state"], "paused");
     let paused = run(&["links"]);
     assert!(paused.lines()[1].starts_with("b     paused  "), "{paused:?}");
-    assert_eq!(run(&["links", "resume", "b"]).lines().len(), 2);
+    let resumed =
+        CliRun::at(a, &["links", "resume", "b"]).expect_note("a has resumed its link to b");
+    assert_eq!(resumed.lines().len(), 2);
     a.wait_link("b", "up");
+}
+
+#[test]
+fn a_resumed_link_is_reported_once_it_is_up() {
+    let cluster = LocalCluster::start();
+    let up = cluster.at("a").link("b");
+    let with_state = |state: &str| {
+        let mut link = up.clone();
+        link["state"] = json!(state);
+        link
+    };
+    let resume = |state: &str, list: String| {
+        let resumed = mock_response(200, "", &with_state(state).to_string());
+        let (admin, region) = mock_region(vec![resumed, list]);
+        let line = format!("links resume b --space default -o json --admin-url {admin}");
+        let run = CliRun::standalone(&line.split(' ').collect::<Vec<_>>()).expect(0);
+        region.join().unwrap();
+        run.json()
+    };
+    let links = json!({"links": [cluster.at("a").link("c"), with_state("up")]});
+    for state in ["down", "lagging"] {
+        assert_eq!(resume(state, mock_response(200, "", &links.to_string())), with_state("up"));
+    }
+    // The link has been resumed, even if the token may not list it.
+    assert_eq!(resume("down", mock_response(403, "", "{}")), with_state("down"));
+}
+
+#[test]
+fn a_resumed_link_to_a_dead_peer_is_reported_down() {
+    let mut cluster = LocalCluster::start();
+    cluster.at_mut("b").kill();
+    let a = cluster.at("a");
+    run(a, "links pause b").expect_note("a has paused its link to b");
+    assert_eq!(run(a, "links resume b -o json").expect(0).json()["state"], "down");
 }
 
 #[test]

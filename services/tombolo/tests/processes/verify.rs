@@ -259,7 +259,8 @@ fn a_link_that_is_compared_by_hand_is_repaired_in_the_background() {
     let mut cluster = cluster_with_items();
     let before = cluster.converge();
     damage_b(&mut cluster, &[("note", erased)]);
-    let run = CliRun::at(cluster.at("a"), &["links", "resync", "b"]).expect(0);
+    let run = CliRun::at(cluster.at("a"), &["links", "resync", "b"])
+        .expect_note("a has begun a resync with b");
     assert!(run.lines()[1].starts_with('b'), "{run:?}");
     eventually("b is repaired", || DataSummary::of(cluster.at("b")).digest == before.digest);
     assert_eq!((repaired(cluster.at("a")), repaired(cluster.at("b"))), (0, 1));

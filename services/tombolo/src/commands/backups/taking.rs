@@ -19,11 +19,14 @@ use crate::commands::CommandContext;
 use crate::failure::CliError;
 use crate::output::{Grid, plain, print_note};
 
+const WRITTEN: &str = "has written a backup on its own machine";
+
 pub(crate) fn back_up(cx: &mut CommandContext<'_>, arguments: &Backup) -> Result<(), CliError> {
     if arguments.all {
         return back_up_all(cx, &arguments.path);
     }
     let reply = write(cx, None, &arguments.path)?;
+    cx.printer.note_action(&reply, WRITTEN);
     let backup: BackupBody = reply.read()?;
     if cx.options.space.is_none() && !backup.omitted_spaces.is_empty() {
         print_note(&plain(&format!(
@@ -39,7 +42,9 @@ pub(crate) fn back_up(cx: &mut CommandContext<'_>, arguments: &Backup) -> Result
 
 fn back_up_all(cx: &mut CommandContext<'_>, path: &str) -> Result<(), CliError> {
     spaces::refuse_chosen(cx)?;
-    let mut default: BackupBody = write(cx, None, path)?.read()?;
+    let reply = write(cx, None, path)?;
+    cx.printer.note_action(&reply, WRITTEN);
+    let mut default: BackupBody = reply.read()?;
     let mut taken = Vec::new();
     let mut failure_code = None;
     // A release without spaces omits none, and gets no further call.

@@ -208,7 +208,8 @@ fn a_backup_from_before_the_last_join_is_not_restored() {
         });
     }
     let new = root.path().join("new");
-    CliRun::at(cluster.at("b"), &["backup", new.to_str().unwrap()]).expect_notes();
+    let taken = CliRun::at(cluster.at("b"), &["backup", new.to_str().unwrap()]).expect_notes();
+    assert!(taken.errors.contains("only the space default"), "{taken:?}");
     fs::create_dir_all(root.path().join("spaces/eu")).unwrap();
     fs::rename(kept, root.path().join("spaces/eu/old")).unwrap();
 

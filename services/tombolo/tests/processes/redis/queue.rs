@@ -164,7 +164,8 @@ fn transfer(cluster: &mut LocalCluster, queue: &mut Queue) {
 fn back_up_and_restore(cluster: &mut LocalCluster, queue: &Queue) {
     let backup = cluster.folder().join("backup");
     let backup = backup.to_str().unwrap();
-    CliRun::at(cluster.at("c"), &["backup", backup]).expect(0);
+    CliRun::at(cluster.at("c"), &["backup", backup])
+        .expect_note("c has written a backup on its own machine");
     // Without its peers, the region must find the queue in the backup.
     cluster.control_links_to("c", "pause");
     let c = cluster.at_mut("c");

@@ -70,9 +70,9 @@ fn a_pause_covers_the_links_of_the_asked_region_and_no_others() {
     let paused = run(a, "links pause b -o json").expect(0).json();
     assert_eq!(paused["state"], "paused");
     assert_eq!(column(&paused["spaces"], "state"), json!(["paused"]));
-    run(a, "links resume b --space default").expect(0);
+    run(a, "links resume b --space default").expect_note("a has resumed its link to b");
     assert_eq!(in_a.link("b")["state"], "paused");
-    run(a, "links resume b").expect(0);
+    run(a, "links resume b").expect_note("a has resumed its link to b");
     in_a.wait_link("b", "up");
 }
 

@@ -73,6 +73,13 @@ impl CliRun {
         self
     }
 
+    /// Asserts that the command has succeeded, and has written only this note to standard error.
+    #[track_caller]
+    pub(crate) fn expect_note(self, note: &str) -> Self {
+        assert!(self.code == 0 && self.errors == format!("tombolo: {note}\n"), "{self:?}");
+        self
+    }
+
     /// Parses standard output as JSON.
     #[track_caller]
     pub(crate) fn json(&self) -> Value {
