@@ -9,6 +9,7 @@ mod failure;
 mod health;
 mod omitted_spaces;
 mod output;
+mod profile;
 mod simulate;
 mod storage_check;
 mod storage_init;

@@ -11,7 +11,7 @@ mod plan;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
-use std::path::{self, Path};
+use std::path::Path;
 use std::slice;
 
 use serde_json::json;
@@ -26,13 +26,11 @@ use super::CommandContext;
 use crate::cli::{Init, OutputFormat};
 use crate::failure::CliError;
 use crate::output::{Grid, quoted};
+use crate::profile::{ENVIRONMENT, Profile, TOKEN};
 
 /// The operator's folder, with the authority and the token.
 const ADMIN: &str = "admin";
 const SETTINGS: &str = "tombolo.toml";
-const TOKEN: &str = "token";
-/// The shell script that points the command line at the cluster.
-const ENVIRONMENT: &str = "env";
 const CERTIFICATE_DAYS: u16 = 365;
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Init) -> Result<(), CliError> {
@@ -131,15 +129,15 @@ fn write(plan: &ClusterPlan<'_>, staging: &Path) -> Result<(), CliError> {
 
 fn write_admin(plan: &ClusterPlan<'_>, folder: &Path) -> io::Result<()> {
     DirBuilder::new().mode(0o700).create(folder)?;
-    write_secret(&folder.join(TOKEN), &format!("{}\n", plan.token.reveal()))?;
-    let destination = path::absolute(plan.arguments.dir.join(ADMIN))?;
-    let script = format!(
-        "export TOMBOLO_URL='{}'\nexport TOMBOLO_CA={}\nexport TOMBOLO_TOKEN=@{}\n",
-        url(&plan.placed[0], Listener::Api),
-        quoted(Authority::files(&destination).certificate),
-        quoted(destination.join(TOKEN)),
-    );
-    write_secret(&folder.join(ENVIRONMENT), &script)
+    let destination = plan.arguments.dir.join(ADMIN);
+    let regions = &plan.placed[..plan.arguments.regions.len()];
+    let profile = Profile {
+        urls: regions.iter().map(|region| (region.name, url(region, Listener::Api))).collect(),
+        ca_file: &Authority::files(&destination).certificate,
+        token: &plan.token.reveal(),
+        folder: &destination,
+    };
+    profile.write(folder)
 }
 
 fn write_region(folder: &Path, settings: &str, ca: &Path, issued: &IssuedFiles) -> io::Result<()> {

@@ -55,6 +55,11 @@ fn secrets_are_private_and_stay_out_of_the_regions_folders() {
     assert_eq!(run.json()["regions"][1]["api"], "https://[2001:db8::1]:7401");
     assert_eq!(run.json()["regions"][2]["api"], json!(null));
 
+    let script = fs::read_to_string(dir.join("admin/env")).unwrap();
+    let urls: Vec<_> = script.lines().filter(|line| line.contains("TOMBOLO_URL")).collect();
+    let first = "export TOMBOLO_URL='https://db.example:7401'";
+    assert_eq!(urls, [first, "# export TOMBOLO_URL='https://[2001:db8::1]:7401'"]);
+
     let token = fs::read_to_string(dir.join("admin/token")).unwrap();
     let secret = token.trim().rsplit('_').next().unwrap();
     for name in ["ca", "b", "w"] {
