@@ -4,6 +4,7 @@
 //! SIGHUP keeps its default here: a closed terminal ends the demo, and its regions end with it.
 
 mod balancer;
+mod hints;
 mod plan;
 mod regions;
 mod security;
@@ -11,7 +12,6 @@ mod settings_file;
 mod space;
 pub(crate) mod test_cluster;
 mod tour;
-mod walkthrough;
 
 use std::io::{self, Write as _};
 use std::process::Command;
@@ -68,6 +68,9 @@ async fn demo(plan: &DemoPlan) -> anyhow::Result<()> {
     }
     let credentials =
         if plan.is_secure { security::secure(plan.data_dir(), &mut all)? } else { None };
+    if let Some(credentials) = &credentials {
+        credentials.write_profile(plan)?;
+    }
     for (process, settings) in plan.processes.iter().zip(all) {
         settings_file::update(&plan.settings_file(process), settings)?;
     }

@@ -32,6 +32,8 @@ pub(crate) struct Demo {
     #[arg(long)]
     pub(crate) restart: bool,
     /// Use TLS and tokens. Prints the file of the CA as ca=FILE, and a new token as token=TOKEN.
+    ///
+    /// `. DIR/env` gives both to the commands of a shell.
     #[arg(long)]
     pub(crate) secure: bool,
     /// Keep the regions in this database, which needs no standby.
@@ -54,12 +56,15 @@ pub(crate) struct Demo {
     "regions", "data_dir", "wan", "restart", "secure", "postgres", "nodes", "space_regions", "list"
 ])]
 pub(crate) struct TourArgs {
-    /// Show the replication strategies, conflict rules, read levels and a failover, and exit.
+    /// Show the replication strategies, a network partition and a conflict, and exit.
     ///
-    /// It takes about a minute, on three regions with temporary data. It prints each command with its result, and
+    /// It takes about 20 seconds, on three regions with temporary data. It prints each command with its result, and
     /// exits with 1 if a result is wrong. If the ports of --base-port are in use, it takes free ones.
     #[arg(id = "tour", long = "tour")]
     pub(crate) is_wanted: bool,
+    /// Take the full tour, with read levels, data types and all conflict rules. It takes about a minute.
+    #[arg(long, requires = "tour")]
+    pub(crate) full: bool,
     /// Wait for Enter between the chapters of the tour.
     #[arg(long, requires = "tour")]
     pub(crate) pause: bool,

@@ -13,9 +13,9 @@ use tokio::time::timeout;
 use tombolo_server::READY;
 use tombolo_server::logging::{print_note, print_status};
 
+use super::hints;
 use super::plan::{DemoPlan, DemoRegion};
 use super::security::DemoCredentials;
-use super::walkthrough;
 
 /// The time for a graceful shutdown, after which a region is killed.
 pub(super) const STOP_TIMEOUT: Duration = Duration::from_secs(20);
@@ -124,33 +124,9 @@ impl<'a> DemoProcesses<'a> {
         if let Some(DemoCredentials { ca_file, token }) = &self.credentials {
             print_status(&format!("ca={}", ca_file.display()));
             print_status(&format!("token={token}"));
-            print_note("put these two into TOMBOLO_CA and TOMBOLO_TOKEN for the command line");
         }
         // Hints go to standard error: programs read the lines above, and then `ready`.
-        print_note(&format!("data in {}", self.plan.data_dir().display()));
-        let files = self.plan.data_dir().join("*.toml");
-        print_note(&format!(
-            "settings in {}; the next start keeps your edited values",
-            files.display()
-        ));
-        for (title, page) in [("offline notes", "notes"), ("shared editor", "editor")] {
-            let url = |region: &DemoRegion| format!("{}/demo/{page}", self.plan.url(region.api));
-            let urls: Vec<_> = self.plan.regions.iter().take(2).map(url).collect();
-            print_note(&format!("{title} at {}", urls.join(" and ")));
-        }
-        if self.plan.processes.len() > self.plan.regions.len() {
-            let url = self.plan.url(self.plan.regions[0].api);
-            print_note(&format!("try a takeover: kill the first of the nodes in {url}/v1/region"));
-        } else if let Some(text) = walkthrough::text(&self.plan.regions, &self.pids) {
-            print_note(&text);
-        }
-        if let Some(text) = walkthrough::of_space(self.plan) {
-            print_note(&text);
-        }
-        let program = walkthrough::program();
-        print_note(&format!(
-            "`{program} demo --tour` shows the replication strategies in a minute"
-        ));
+        print_note(&hints::text(self.plan, &self.pids));
         print_status("ready");
     }
 
@@ -158,8 +134,11 @@ impl<'a> DemoProcesses<'a> {
     pub(super) async fn stop(mut self) -> anyhow::Result<()> {
         for pid in self.pids.iter().flatten() {
             let pid = i32::try_from(*pid).ok().and_then(Pid::from_raw);
-            // The process may have exited already.
-            pid.map(|pid| kill_process(pid, Signal::TERM).ok());
+            // The hints suggest SIGSTOP, and a stopped process handles no signal until it continues.
+            for signal in [Signal::TERM, Signal::CONT] {
+                // The process may have exited already.
+                pid.map(|pid| kill_process(pid, signal).ok());
+            }
         }
         let all = async { while self.running.join_next().await.is_some() {} };
         if timeout(STOP_TIMEOUT, all).await.is_err() {

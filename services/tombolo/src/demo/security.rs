@@ -10,6 +10,9 @@ use tombolo_settings::{TlsMode, TlsSettings};
 use tombolo_storage::token_file;
 use tombolo_tls::{Authority, Validity};
 
+use super::plan::DemoPlan;
+use crate::profile::Profile;
+
 /// The directory of the certificates, beside the regions' data directories.
 const CERTS: &str = "certs";
 
@@ -17,6 +20,16 @@ const CERTS: &str = "certs";
 pub(super) struct DemoCredentials {
     pub(super) ca_file: PathBuf,
     pub(super) token: String,
+}
+
+impl DemoCredentials {
+    /// Writes the profile of the demo into its directory.
+    pub(super) fn write_profile(&self, plan: &DemoPlan) -> anyhow::Result<()> {
+        let folder = plan.data_dir();
+        let urls = plan.regions.iter().map(|region| (region.name, plan.url(region.api))).collect();
+        let profile = Profile { urls, ca_file: &self.ca_file, token: &self.token, folder };
+        profile.write(folder).with_context(|| format!("cannot write to {}", folder.display()))
+    }
 }
 
 /// Returns the certificate of the authority of the demo in `folder`.

@@ -8,7 +8,7 @@ use std::process::{Child, ChildStdout, Stdio};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
-use crate::support::{CliRun, base_port, tombolo};
+use crate::support::{CliRun, RegionClient, base_port, eventually, loopback, tombolo};
 
 const PAGE: &str = include_str!("../../../../docs/concepts/strategies.md");
 
@@ -67,8 +67,46 @@ fn address_of<'a>(city: &str, introduction: &'a str) -> &'a str {
 }
 
 #[test]
-fn it_runs_each_command_of_the_page_on_strategies() {
-    let CliRun { code, out, errors } = RunningTour::start(base_port(3), &[]).finish();
+fn the_short_tour_tells_one_story_on_one_screen() {
+    let CliRun { out, .. } = RunningTour::start(base_port(3), &[]).finish().expect(0);
+    assert_eq!(out.lines().count(), 40, "{out}");
+    let writes = out.lines().filter(|line| line.contains(" tombolo put "));
+    let writes: Vec<_> =
+        writes.map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
+    let results: Vec<_> = writes.iter().map(|line| line.split(" after ").next().unwrap()).collect();
+    let expected = [
+        "Virginia$ tombolo put users alice --string Lisbon written",
+        "Dublin$ tombolo put users alice --string Oslo written",
+        "Virginia$ tombolo put carts a 1 refused",
+        "Dublin$ tombolo put carts a 1 written",
+        "Dublin$ tombolo put orders a 1 written",
+    ];
+    assert_eq!(results, expected, "{out}");
+    assert_eq!(out.matches("  open  ").count(), 1, "{out}");
+    assert!(out.ends_with(" demo --tour --full"), "{out}");
+}
+
+#[test]
+fn the_short_tour_pauses_and_fails_at_a_wrong_result() {
+    let port = base_port(3);
+    let mut tour = RunningTour::start(port, &["--pause"]);
+    assert!(tour.read_chapter().contains("IN SINGAPORE"));
+    // The tour will write to this table, and a counter takes no such write.
+    let virginia = RegionClient::new("us-east", loopback(port + 1), loopback(port + 2));
+    eventually("the table is dropped", || {
+        [204, 404].contains(&virginia.call("DELETE", "/v1/tables/users", None).status)
+    });
+    virginia.define("users", "counter");
+    tour.press_enter();
+
+    let CliRun { out, errors, .. } = tour.finish().expect(1);
+    assert!(out.ends_with("Multi-leader: both sides write."), "{out}");
+    assert!(errors.contains("wrong result: ") && errors.contains("put users alice"), "{errors}");
+}
+
+#[test]
+fn the_full_tour_runs_each_command_of_the_page_on_strategies() {
+    let CliRun { code, out, errors } = RunningTour::start(base_port(3), &["--full"]).finish();
     assert_eq!(code, 0, "{out}\n{errors}");
 
     let (_, terms) = PAGE.split_once("## Terms").unwrap();
@@ -90,8 +128,8 @@ fn it_runs_each_command_of_the_page_on_strategies() {
 }
 
 #[test]
-fn it_fails_at_a_wrong_result() {
-    let mut tour = RunningTour::start(base_port(3), &["--pause"]);
+fn the_full_tour_fails_at_a_wrong_result() {
+    let mut tour = RunningTour::start(base_port(3), &["--full", "--pause"]);
     let introduction = tour.read_chapter();
     // Singapore will show this value while it is cut off, and the tour expects 1.
     let virginia = address_of("Virginia", &introduction);
@@ -112,7 +150,7 @@ fn it_avoids_ports_in_use_and_cleans_up_after_a_signal() {
     let _taken = TcpListener::bind((Ipv4Addr::LOCALHOST, port + 11)).unwrap();
     for (signal, cause) in [(Signal::INT, "was interrupted"), (Signal::HUP, "terminal was closed")]
     {
-        let mut tour = RunningTour::start(port, &[]);
+        let mut tour = RunningTour::start(port, &["--full"]);
         let mut lines = tour.lines.by_ref().map(Result::unwrap);
         assert!(lines.any(|line| line.contains(&format!("--base-port {port} is in use"))));
 

@@ -1,6 +1,6 @@
 //! The chapter on conflict rules: what each one makes of two concurrent writes to one item.
 
-use super::SummaryRow;
+use super::full::SummaryRow;
 use super::runner::Runner;
 use super::step::City::{Dublin, Singapore, Virginia};
 use super::step::Expected::Output;

@@ -2,7 +2,7 @@
 
 use tombolo_replication::request::ErrorCode;
 
-use super::SummaryRow;
+use super::full::SummaryRow;
 use super::runner::Runner;
 use super::step::City::{Dublin, Singapore, Virginia};
 use super::step::Expected::{self, EventualOutput, Output, Refusal};

@@ -7,12 +7,12 @@ use anyhow::{Context as _, ensure};
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 
-use super::step::{City, Step, StepResult, Verdict};
+use super::step::{City, Expected, Step, StepResult, Verdict};
 use super::transcript::Transcript;
 use super::{RETRY_INTERVAL, TIMEOUT, latency};
 use crate::demo::plan::DemoRegion;
 use crate::demo::test_cluster::TestCluster;
-use crate::demo::{this_program_without, walkthrough};
+use crate::demo::{hints, this_program_without};
 
 /// It has no `Debug`, because its cluster has none.
 pub(super) struct Runner {
@@ -42,16 +42,22 @@ impl Runner {
         self.check(step, &result)
     }
 
-    /// Runs `step` without printing it.
-    pub(super) async fn run(&self, step: &Step) -> anyhow::Result<()> {
+    /// Runs `step` without printing it, and returns its result if that is right.
+    pub(super) async fn run(&self, step: &Step) -> anyhow::Result<StepResult> {
         let (result, _) = self.execute_until_decided(step).await?;
-        self.check(step, &result)
+        self.check(step, &result)?;
+        Ok(result)
+    }
+
+    /// Returns the milliseconds that a write to `table` takes in `city`.
+    pub(super) async fn time_write(&self, city: City, table: &str) -> anyhow::Result<f64> {
+        let time = latency::of_write(self.region(city), table).await?;
+        Ok(time.as_secs_f64() * 1e3)
     }
 
     /// Prints and returns the milliseconds that a write to `table` takes in `city`.
-    pub(super) async fn time_write(&self, city: City, table: &str) -> anyhow::Result<f64> {
-        let time = latency::of_write(self.region(city).api, table).await?;
-        let time_ms = time.as_secs_f64() * 1e3;
+    pub(super) async fn show_write_time(&self, city: City, table: &str) -> anyhow::Result<f64> {
+        let time_ms = self.time_write(city, table).await?;
         Transcript::result(&format!("[such a write takes {time_ms:.1} ms]"))?;
         Ok(time_ms)
     }
@@ -78,14 +84,25 @@ impl Runner {
         Transcript::result("[the tour waited until all regions had the same data]")
     }
 
+    /// Makes sure that Virginia leads `tables`, and that all regions have the same data. If the machine has stalled
+    /// for some seconds, the tables have already failed over.
+    pub(super) async fn restore_leader(&mut self, tables: &[&str]) -> anyhow::Result<()> {
+        for table in tables {
+            let move_back = City::Virginia.runs(format!("failover {table} --to us-east"));
+            self.run(&move_back.expecting(Expected::EventualOutput("…us-east…serving  - …")))
+                .await?;
+        }
+        self.converge().await
+    }
+
     /// Waits until all regions have the same data.
     pub(super) async fn converge(&mut self) -> anyhow::Result<()> {
         self.cluster.converge(TIMEOUT).await.context("the regions did not converge")
     }
 
     fn command_line(&self, step: &Step) -> String {
-        let url = walkthrough::url_option(self.region(step.city));
-        step.command_line(&walkthrough::program()) + &url
+        let url = hints::url_option(self.region(step.city));
+        step.command_line(&hints::program()) + &url
     }
 
     fn check(&self, step: &Step, result: &StepResult) -> anyhow::Result<()> {

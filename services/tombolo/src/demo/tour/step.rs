@@ -85,9 +85,10 @@ pub(super) struct StepResult {
 }
 
 impl StepResult {
-    /// Returns the error code with which a refused command ends its message.
+    /// Returns the code with which a refused command ends the line of its error. Advice may follow that line.
     fn code(&self) -> Option<ErrorCode> {
-        let (_, code) = self.text.trim_end().strip_suffix(')')?.rsplit_once('(')?;
+        let error = self.text.lines().rfind(|line| line.starts_with("tombolo: "))?;
+        let (_, code) = error.strip_suffix(')')?.rsplit_once('(')?;
         (!self.is_success).then(|| ErrorCode::named(code))
     }
 
@@ -174,6 +175,14 @@ mod tests {
         assert_eq!(refusal.judge(&refused("home_unavailable")), Verdict::Right);
         assert_eq!(refusal.judge(&refused("stale_replica")), Verdict::NotYet);
         assert_eq!(refusal.judge(&printed("(home_unavailable)")), Verdict::Wrong);
+    }
+
+    #[test]
+    fn the_code_comes_from_the_line_of_the_error() {
+        let text =
+            "tombolo: A note (first)\ntombolo: It failed (home_unavailable)\nhelp: Retry (later)\n";
+        let result = StepResult { is_success: false, text: text.to_owned() };
+        assert_eq!(result.code(), Some(ErrorCode::HomeUnavailable));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use tombolo_replication::request::ErrorCode;
 
-use super::SummaryRow;
+use super::full::SummaryRow;
 use super::runner::Runner;
 use super::step::City::{self, Dublin, Singapore, Virginia};
 use super::step::Expected::{self, EventualOutput, Output, Refusal, Success};
@@ -133,6 +133,8 @@ const LEADERLESS: Strategy = Strategy {
     in_a_cut: "the majority writes",
 };
 
+const TABLES_WITH_FAILOVER: [&str; 2] = [SEMI_SYNCHRONOUS.table, SYNCHRONOUS.table];
+
 pub(super) async fn show_latencies(runner: &mut Runner) -> anyhow::Result<Vec<SummaryRow>> {
     runner.transcript.chapter("Three strategies and their write latency").await?;
     runner.transcript.say(
@@ -146,9 +148,9 @@ pub(super) async fn show_latencies(runner: &mut Runner) -> anyhow::Result<Vec<Su
         let define = format!("tables define {table} --type register {setting}");
         runner.show(&Virginia.runs(define)).await?;
         runner.show(&Virginia.runs(format!("put {table} a 1"))).await?;
-        let near_ms = runner.time_write(Virginia, table).await?;
+        let near_ms = runner.show_write_time(Virginia, table).await?;
         runner.show(&Singapore.runs(format!("put {table} b 1"))).await?;
-        let far_ms = runner.time_write(Singapore, table).await?;
+        let far_ms = runner.show_write_time(Singapore, table).await?;
         rows.push(SummaryRow {
             term,
             setting: if setting.is_empty() { "the default" } else { setting },
@@ -173,7 +175,7 @@ pub(super) async fn show_latencies(runner: &mut Runner) -> anyhow::Result<Vec<Su
 /// Leaves Singapore cut off.
 pub(super) async fn cut_off_a_follower(runner: &mut Runner) -> anyhow::Result<SummaryRow> {
     runner.transcript.chapter("Writes during a network partition").await?;
-    restore_leader(runner).await?;
+    runner.restore_leader(&TABLES_WITH_FAILOVER).await?;
     runner.transcript.say(
         "First cut only the link between Singapore and Virginia. Requests to the leader and replication both take\n\
          a detour through Dublin, so these writes only take longer.",
@@ -202,7 +204,7 @@ pub(super) async fn cut_off_a_follower(runner: &mut Runner) -> anyhow::Result<Su
 
 pub(super) async fn cut_off_the_leader(runner: &mut Runner) -> anyhow::Result<SummaryRow> {
     runner.transcript.chapter("Automatic failover").await?;
-    restore_leader(runner).await?;
+    runner.restore_leader(&TABLES_WITH_FAILOVER).await?;
     runner.transcript.say("Write to the semi_sync table, and cut off its leader, Virginia.")?;
     runner.show(&Virginia.runs("put semi_sync balance 100")).await?;
     runner.cut_off(Virginia).await?;
@@ -243,16 +245,6 @@ async fn reconnect_the_old_leader(runner: &mut Runner) -> anyhow::Result<()> {
     runner.show(&Virginia.runs("get semi_sync b").expecting(EventualOutput("… 1"))).await?;
     let listed = EventualOutput("…semi_sync  eu-west…\nb …void…");
     runner.show(&Dublin.runs("failover semi_sync").expecting(listed)).await
-}
-
-/// Makes sure that Virginia leads, and that all regions have the same data. If the machine has stalled for some
-/// seconds, the tables have already failed over.
-async fn restore_leader(runner: &mut Runner) -> anyhow::Result<()> {
-    for Strategy { table, .. } in [SEMI_SYNCHRONOUS, SYNCHRONOUS] {
-        let move_back = Virginia.runs(format!("failover {table} --to us-east"));
-        runner.run(&move_back.expecting(EventualOutput("…us-east…serving  - …"))).await?;
-    }
-    runner.converge().await
 }
 
 async fn write_on_both_sides(

@@ -6,20 +6,28 @@ use std::{env, thread};
 use anyhow::Context as _;
 use tokio::sync::oneshot;
 
+use crate::cli::TourArgs;
 use crate::output::Grid;
 
 #[derive(Debug)]
 pub(super) struct Transcript {
     /// Each chapter but the first waits for Enter if this is true.
     pauses: bool,
+    /// The full tour underlines its titles, so that they stand out from its explanations.
+    underlines: bool,
     has_styles: bool,
     chapters: usize,
 }
 
 impl Transcript {
-    pub(super) fn new(pauses: bool) -> Self {
+    pub(super) fn new(arguments: &TourArgs) -> Self {
         let is_plain = env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-        Self { pauses, has_styles: io::stdout().is_terminal() && !is_plain, chapters: 0 }
+        Self {
+            pauses: arguments.pause,
+            underlines: arguments.full,
+            has_styles: io::stdout().is_terminal() && !is_plain,
+            chapters: 0,
+        }
     }
 
     /// Begins the next chapter.
@@ -30,10 +38,14 @@ impl Transcript {
         }
         self.chapters += 1;
         let title = format!("{}. {title}", self.chapters);
-        print(&format!("\n\n{}\n{}", self.bold(&title), "=".repeat(title.len())))
+        if self.underlines {
+            print(&format!("\n\n{}\n{}", self.bold(&title), "=".repeat(title.len())))
+        } else {
+            self.say(&title)
+        }
     }
 
-    /// Prints a paragraph.
+    /// Prints a paragraph that stands out.
     pub(super) fn say(&self, text: &str) -> anyhow::Result<()> {
         print(&format!("\n{}", self.bold(text)))
     }
@@ -49,9 +61,7 @@ impl Transcript {
     }
 
     pub(super) fn table<const N: usize>(&self, grid: &mut Grid<N>) -> anyhow::Result<()> {
-        let mut text = Vec::new();
-        grid.write(&mut text)?;
-        let text = String::from_utf8(text)?;
+        let text = render(grid)?;
         let (header, rows) = text.trim_end().split_once('\n').context("the table has no rows")?;
         print(&format!("\n{}\n{rows}", self.bold(header)))
     }
@@ -61,7 +71,14 @@ impl Transcript {
     }
 }
 
-fn print(text: &str) -> anyhow::Result<()> {
+pub(super) fn render<const N: usize>(grid: &mut Grid<N>) -> anyhow::Result<String> {
+    let mut text = Vec::new();
+    grid.write(&mut text)?;
+    Ok(String::from_utf8(text)?)
+}
+
+/// Prints `text` as it is, and ends the line.
+pub(super) fn print(text: &str) -> anyhow::Result<()> {
     writeln!(io::stdout(), "{text}").context("cannot write to standard output")
 }
 
