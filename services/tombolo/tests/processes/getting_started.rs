@@ -108,7 +108,9 @@ fn the_demo_names_its_console_and_suggests_an_outage_that_ends() {
     }
     eventually("Dublin has it", || shell(&get).is_some_and(|out| out.contains("Lisbon")));
     shell(&hang).unwrap();
-    us.wait_link("eu-west", "down");
+    eventually("the status shows the outage", || {
+        shell(&status).is_some_and(|out| out.contains("2 of 3 regions are up"))
+    });
     us.put("users", "alice", "Oslo");
     shell(&resume).unwrap();
     eventually("Dublin catches up", || shell(&get).is_some_and(|out| out.contains("Oslo")));

@@ -23,6 +23,7 @@ fn an_exported_admin_address_of_another_region_stops_each_command_that_would_cal
         "backup /nowhere",
         "failover notes --to b",
         "failover --back",
+        "status",
         "doctor",
         "verify",
         "settings",
