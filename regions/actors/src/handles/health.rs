@@ -75,7 +75,7 @@ impl<'a> Health<'a> {
 
     /// Returns true if the region began empty, and has neither a peer's data nor heard every member.
     ///
-    /// It is ready all the same, so that founders can start one by one.
+    /// It still accepts commands, so that founders can start one by one. But `/readyz` fails, because it serves no data.
     #[inline]
     pub fn awaits_data(self) -> bool {
         self.0.replicas.awaits_data()
