@@ -17,8 +17,10 @@ fn the_errors_page_is_generated() {
     let mut blocks = Vec::new();
     let mut sections = BTreeSet::new();
     for code in ErrorCode::ALL {
-        let CodeExplanation { section, meaning, remedy } = code.explanation();
-        assert!(meaning.ends_with('.') && remedy.ends_with('.'), "{code:?} needs sentences");
+        let CodeExplanation { section, meaning, see } = code.explanation();
+        let advice = format!("{} {see}", code.remedy().unwrap_or_default());
+        let advice = advice.trim();
+        assert!(meaning.ends_with('.') && advice.ends_with('.'), "{code:?} needs sentences");
         if sections.insert(section) {
             blocks.push(format!("## {section}"));
         }
@@ -27,7 +29,18 @@ fn the_errors_page_is_generated() {
             alternatives(code.outcomes().iter().map(|outcome| format!("`{}`", outcome.name())));
         blocks.push(format!("### `{}`", code.name()));
         blocks.push(format!("**{statuses}**, {outcomes}. {}", prose(meaning)));
-        blocks.push(prose(remedy));
+        blocks.push(prose(advice));
     }
     assert_current("docs/reference/errors.md", SOURCE, &blocks.join("\n\n"));
+}
+
+#[test]
+fn a_remedy_stands_alone() {
+    for code in ErrorCode::ALL {
+        let Some(remedy) = code.remedy() else { continue };
+        for foreign in ["](", ".md", "`detail`", "`regions`", "`index`", "`causes`", "`next`"] {
+            assert!(!remedy.contains(foreign), "{code:?}: {remedy}");
+        }
+    }
+    assert_eq!(ErrorCode::NoSuchItem.remedy(), None);
 }

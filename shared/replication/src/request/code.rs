@@ -1,5 +1,6 @@
 //! An error code names the kind of a failure. Programs rely on codes, so none is ever renamed.
 
+mod declare;
 mod table;
 
 use tombolo_datatypes::{OperationError, RevisionError};
@@ -19,6 +20,7 @@ struct CodeRow {
     outcomes: &'static [RequestOutcome],
     persistence: Persistence,
     title: &'static str,
+    remedy: &'static str,
 }
 
 /// The prospect of repeating the exact request.
@@ -37,8 +39,8 @@ pub struct CodeExplanation {
     pub section: &'static str,
     /// The cause of the error.
     pub meaning: &'static str,
-    /// The advice to the client or the operator.
-    pub remedy: &'static str,
+    /// The advice and the links that follow the [remedy](ErrorCode::remedy). It may be empty.
+    pub see: &'static str,
 }
 
 impl ErrorCode {
@@ -55,6 +57,11 @@ impl ErrorCode {
     /// Returns the code in words.
     pub fn title(self) -> &'static str {
         self.row().title
+    }
+
+    /// Returns what to do, in plain text. A code has none if its details say enough.
+    pub fn remedy(self) -> Option<&'static str> {
+        Some(self.row().remedy).filter(|remedy| !remedy.is_empty())
     }
 
     /// Returns the usual HTTP status.
