@@ -17,7 +17,7 @@ pub use tombolo_replication::request::Shortfall;
 
 pub use self::impairment::Impairment;
 pub(crate) use self::request::LINK_PAUSED;
-pub use self::request::{ForwardReply, IndexError, Obstacle, RequestError};
+pub use self::request::{ForwardReply, IndexError, Obstacle, RequestError, UNREPLICATED};
 pub use self::start::StartError;
 pub use self::warning::ChangeWarning;
 

@@ -47,6 +47,19 @@ pub struct HomeBody {
     pub note: Option<String>,
 }
 
+impl HomeBody {
+    /// Says why the table takes no writes. A home that only lacks followers is not called unavailable.
+    pub fn outage(&self) -> Option<String> {
+        let Self { table, home, .. } = self;
+        let reason = self.reason.as_ref()?;
+        Some(if reason.starts_with("it waits for ") {
+            format!("{table} takes no writes: {reason}")
+        } else {
+            format!("home region {home} is unavailable: {reason}")
+        })
+    }
+}
+
 /// The home of a table after a move.
 #[derive(Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = MoveResult))]

@@ -14,6 +14,8 @@ use super::{RouteError, SubmitError, TableError};
 
 /// The cause that errors give for a region behind a paused link.
 pub(crate) const LINK_PAUSED: &str = "the link is paused";
+/// The cause that errors give for a home that runs, but lacks the followers for a `strong` read.
+pub const UNREPLICATED: &str = "its latest write is not replicated";
 
 /// The reason why a change of a table's home or strategy could not complete.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -243,7 +245,15 @@ fn exhausted(shares: Option<&BTreeMap<RegionId, i64>>, silent: &[RegionId]) -> S
 
 /// Tells a home behind a paused link from one that may be reachable and cannot serve.
 fn home_state(cause: &str) -> &'static str {
-    if cause.starts_with(LINK_PAUSED) { "unreachable" } else { "unavailable" }
+    if cause.starts_with(LINK_PAUSED) {
+        "unreachable"
+    } else if cause.starts_with(UNREPLICATED)
+        || cause == SubmitError::TooManyUnconfirmed.to_string()
+    {
+        "waiting for its followers"
+    } else {
+        "unavailable"
+    }
 }
 
 /// The reason why a query of an index was refused.

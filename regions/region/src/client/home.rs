@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use tokio::time::{Instant, sleep};
-use tombolo_actors::{RETRY, Replicas, RequestError, SubmitError};
+use tombolo_actors::{RETRY, Replicas, RequestError, SubmitError, UNREPLICATED};
 use tombolo_causality::RegionId;
 use tombolo_replication::leader::{PerItem, WriteRefusal};
 use tombolo_replication::read_router::Hop;
@@ -148,7 +148,7 @@ impl ClientCall<'_> {
             };
             let Some(confirmation) = replicas.until(deadline, fate).await else {
                 let lack = replicas.lack_of_followers(self.copies(table), &table.reign, &changes);
-                let cause = format!("its latest write is not replicated: {lack}");
+                let cause = format!("{UNREPLICATED}: {lack}");
                 return Err(self.unavailable(own, cause));
             };
             if let Confirmation::ReignEnded = confirmation {

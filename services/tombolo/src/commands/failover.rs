@@ -105,11 +105,7 @@ fn write(reigns: &[HomeBody], dry_run: bool, out: &mut impl std::io::Write) -> s
         let refusal = it.result.as_ref().and_then(|after| after.refusal.as_ref());
         notes
             .extend(refusal.map(|refusal| format!("this region would refuse the move: {refusal}")));
-        notes.extend(
-            it.reason
-                .as_ref()
-                .map(|reason| format!("home region {} is unavailable: {reason}", it.home)),
-        );
+        notes.extend(it.outage());
         let together =
             |group| format!("group {group} moves together: {}", it.group_tables.join(", "));
         notes.extend(it.group.as_ref().map(together));

@@ -37,8 +37,8 @@ impl Homes {
         let lost = self.lost_regions();
         reign.needs_any(&lost, acks, &members).then(|| {
             let causes: Vec<_> =
-                lost.iter().map(|it| format!("{it}: {}", replicas.cause(*it))).collect();
-            format!("too few followers are available; {}", causes.join("; "))
+                lost.iter().map(|it| format!("{it} ({})", replicas.cause(*it))).collect();
+            format!("it waits for {}", causes.join(" and "))
         })
     }
 
