@@ -1,14 +1,17 @@
 //! A problem explains why a request failed.
 //!
-//! [`codes`] maps each variant to its code, [`detail`] words it, and [`reply`] writes the response.
+//! [`codes`] maps each variant to its code, [`detail`] words it, [`remedy`] says what to do, and [`reply`] writes the
+//! response.
 
 mod access;
 mod codes;
 mod detail;
+mod remedy;
 mod reply;
 mod shortage;
 
 use core::time::Duration;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use actix_web::http::Method;
@@ -39,6 +42,9 @@ pub(crate) enum Problem {
         /// The end of the path with its key's slashes escaped, if the key has any.
         escaped: Option<String>,
     },
+    /// Only the admin listener serves the path.
+    #[error("{} is not on the API listener", excerpt(path))]
+    AdminPath { path: String },
     #[error("the path is longer than {bytes_max} bytes")]
     PathTooLong { bytes_max: usize },
     #[error(
@@ -275,7 +281,10 @@ pub(crate) enum Problem {
     Table(TableError),
     /// The definition of an existing table is refused.
     #[error("{error}")]
-    Redefinition { error: TableError, comparison: Box<TableComparison> },
+    Redefinition { error: RequestError, comparison: Box<TableComparison> },
+    /// A problem in a request's form has a remedy of its own.
+    #[error("{problem}")]
+    Advised { problem: Box<Self>, remedy: Cow<'static, str> },
 }
 
 /// The differences between a table and a definition.

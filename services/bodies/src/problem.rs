@@ -1,6 +1,6 @@
 //! This body answers every request that fails.
 //!
-//! A refused entry of a batch has the same form, but lacks `type` and `title`.
+//! A refused entry of a batch has the same form, but lacks `type`, `title` and `remedy`.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -31,6 +31,9 @@ pub struct ProblemBody {
     #[serde(default)]
     #[cfg_attr(feature = "openapi", schema(required))]
     pub outcome: Cow<'static, str>,
+    /// What to do, for people. It is missing where the detail says enough.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<Cow<'static, str>>,
     /// The error's position in the body, in bytes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub offset: Option<usize>,

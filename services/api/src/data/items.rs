@@ -106,6 +106,10 @@ async fn read_body(
             let memory = request.context.request_memory();
             parse_aside(body.len(), memory, move || parse_json(&body)).await.map(Some)
         }
+        (&Method::PATCH, Media::Other) => Err(Media::refused().advised(
+            "Send operations such as {\"increment\":1} as application/json, or a merge patch as \
+             application/merge-patch+json. JSON Patch is not supported.",
+        )),
         _ => Err(Media::refused()),
     }
 }

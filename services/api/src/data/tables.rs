@@ -25,7 +25,7 @@ use self::tag::RegionsTag;
 use crate::http::reply::{
     set_acks, with_etag, with_global_scope, with_region_scope, with_warnings,
 };
-use crate::problem::Problem;
+use crate::problem::{Problem, TableComparison};
 use crate::request::ApiRequest;
 use crate::request::conditions;
 use crate::request::context::ApiContext;
@@ -167,15 +167,22 @@ fn explain_refusal(
     text: &JsonText,
     error: TableError,
 ) -> Problem {
-    let view = cx.region.data().view();
-    let regions = cx.regions();
     if matches!(error.failure().code, ErrorCode::TableExists | ErrorCode::VersionMismatch)
-        && let Some(table) = view.catalog().by_name(name.as_str())
-        && let Some(comparison) = difference::compare(table, text, &regions)
+        && let Some(comparison) = compare(cx, name.as_str(), text)
     {
-        return Problem::Redefinition { error, comparison: Box::new(comparison) };
+        return Problem::Redefinition { error: error.into(), comparison };
     }
     error.into()
+}
+
+/// Compares the table `name` with the definition `text`, if the table exists and the definition is valid.
+pub(crate) fn compare(
+    cx: &ApiContext,
+    name: &str,
+    text: &JsonText,
+) -> Option<Box<TableComparison>> {
+    let view = cx.region.data().view();
+    difference::compare(view.catalog().by_name(name)?, text, &cx.regions()).map(Box::new)
 }
 
 /// The meaning of a call's body.

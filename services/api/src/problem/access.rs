@@ -8,7 +8,7 @@ use super::Problem;
 /// The reason why a request has no principal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum BadCredential {
-    #[error("send a token in the header `Authorization: Bearer TOKEN`")]
+    #[error("the request has no token")]
     Missing,
     #[error(transparent)]
     Token(#[from] TokenRefusal),
@@ -78,7 +78,10 @@ impl Problem {
                 AccessRefusal::Revoked
             }
             Self::Unauthenticated(_) => AccessRefusal::Invalid,
-            Self::Request(RequestError::Forbidden(_)) => AccessRefusal::Forbidden,
+            Self::Request(RequestError::Forbidden(_))
+            | Self::Redefinition { error: RequestError::Forbidden(_), .. } => {
+                AccessRefusal::Forbidden
+            }
             Self::ForeignHost { .. } | Self::ForeignOrigin { .. } | Self::UnlistedOrigin { .. } => {
                 AccessRefusal::Foreign
             }

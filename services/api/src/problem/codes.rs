@@ -71,7 +71,7 @@ impl Problem {
 
     pub(super) fn code(&self) -> Code {
         match self {
-            Self::NoSuchRoute { .. } => Code::NoSuchRoute,
+            Self::NoSuchRoute { .. } | Self::AdminPath { .. } => Code::NoSuchRoute,
             Self::PathTooLong { .. } => Code::PathTooLong,
             Self::MethodNotAllowed { .. } => Code::MethodNotAllowed,
             Self::BadEncoding { .. } => Code::BadPath,
@@ -89,7 +89,7 @@ impl Problem {
             Self::TooLarge { .. } | Self::ValueTooLarge { .. } => Code::ValueTooLarge,
             Self::BadEntry { .. } => Code::BadEntry,
             Self::TooManyEntries { .. } => Code::TooManyEntries,
-            Self::AtEntry { problem, .. } => problem.code(),
+            Self::AtEntry { problem, .. } | Self::Advised { problem, .. } => problem.code(),
             Self::HeadTimeout { .. } => Code::HeadTimeout,
             Self::BodyTimeout { .. } => Code::BodyTimeout,
             Self::BodyIncomplete | Self::BrokenGzip(_) => Code::BodyIncomplete,
@@ -128,7 +128,7 @@ impl Problem {
             Self::ReadQuorumTooLarge { .. } => Code::ReadQuorumTooLarge,
             Self::StrategyMismatch { .. } => Code::StrategyMismatch,
             Self::BadHome { .. } | Self::BadFailover { .. } => Code::BadHome,
-            Self::Request(error) => error.failure().code,
+            Self::Request(error) | Self::Redefinition { error, .. } => error.failure().code,
             Self::NotReady { .. } | Self::NodeNotReady { .. } => Code::NotReady,
             Self::Takeover | Self::Misrelayed | Self::HolderUnreachable { .. } => Code::Starting,
             Self::HolderUnanswered { .. } => Code::ForwardUnanswered,
@@ -143,7 +143,7 @@ impl Problem {
             Self::Version(_) => Code::VersionUnwritable,
             Self::Pause(error) => pause_code(error),
             Self::Submit(error) => error.failure().code,
-            Self::Table(error) | Self::Redefinition { error, .. } => error.failure().code,
+            Self::Table(error) => error.failure().code,
             Self::NoSuchMember { .. } => Code::NoSuchMember,
             Self::BadMember { .. } => Code::BadMember,
             Self::Member(error) => member_code(error),

@@ -52,7 +52,7 @@ impl Problem {
     pub(super) fn detail_below(&self, prefix: &str, subject: Subject<'_>) -> String {
         let mut detail = self.detail(subject);
         let hint = match self.code() {
-            Code::NoSuchRoute => detail.find("/docs"),
+            Code::NoSuchRoute if matches!(self, Self::NoSuchRoute { .. }) => detail.find("/docs"),
             Code::NoSuchResolver => detail.rfind("/v1/resolvers"),
             _ => None,
         };
@@ -76,7 +76,7 @@ impl Problem {
                 format!("Key {} already exists", quoted(key))
             }
             (Code::VersionMismatch, Item { key, expected: Version, .. }) => {
-                format!("Key {} has changed since that version", quoted(key))
+                format!("Key {} does not have that version", quoted(key))
             }
             (
                 Code::AllowanceExhausted
@@ -103,7 +103,7 @@ impl Problem {
                 format!("Table {} already exists", quoted(table))
             }
             (Code::VersionMismatch, Table { table, expected: Version }) => {
-                format!("Table {} has changed since that version", quoted(table))
+                format!("Table {} does not have that version", quoted(table))
             }
             (Code::TableExists, Table { table, .. }) => {
                 let differences =

@@ -48,6 +48,7 @@ impl Problem {
             code: code.into(),
             retryable: entry.is_retryable(),
             outcome: outcome.name().into(),
+            remedy: self.remedy(entry, subject),
             offset: match cause {
                 Self::Json(error) => Some(error.offset),
                 _ => None,
@@ -135,16 +136,16 @@ impl Problem {
     /// Returns the region's own description, if the problem comes from there.
     pub(super) fn failure(&self) -> Option<Failure> {
         match self {
-            Self::Request(error) => Some(error.failure()),
+            Self::Request(error) | Self::Redefinition { error, .. } => Some(error.failure()),
             Self::Submit(error) => Some(error.failure()),
-            Self::Table(error) | Self::Redefinition { error, .. } => Some(error.failure()),
+            Self::Table(error) => Some(error.failure()),
             _ => None,
         }
     }
 
     /// Returns the header that the status requires.
     fn header(&self) -> Option<(HeaderName, &'static str)> {
-        match self {
+        match self.unadvised() {
             Self::MethodNotAllowed { allow, .. } => Some((header::ALLOW, allow)),
             Self::MediaType { expected } => Some((header::ACCEPT, expected)),
             Self::Unauthenticated(BadCredential::Missing) => {

@@ -23,6 +23,10 @@ use crate::problem::{Problem, excerpt};
 const USE_A_SPACE: &str = "to keep a table in chosen regions, create a space with `tombolo spaces create` or \
                            PUT /v1/spaces/NAME, and define the table below /spaces/NAME";
 
+const NAME_A_TYPE: &str = r#"Name the data type of the items, as in {"type":"register"}."#;
+const WRITE_A_STRATEGY: &str =
+    r#"Write it as in {"strategy":{"mode":"leader_follower","home":"REGION"}}."#;
+
 /// A definition whose words are all in the contract.
 struct RequestedDefinition<'a> {
     data_type: &'static DataTypeWords,
@@ -46,7 +50,7 @@ pub(crate) fn parse(text: &JsonText, regions: &[RegionId]) -> Result<TableShape,
         *name != "declared_home" && !vocabulary::DEFINITION_MEMBERS.contains(&name.as_str())
     };
     if let Some(name) = members.keys().find(unknown) {
-        return Err(Problem::UnknownMember { name: excerpt(name) });
+        return Err(unknown_member(name, &vocabulary::DEFINITION_MEMBERS));
     }
     requested.check_fit(regions)?;
     requested.shape(regions)
@@ -54,7 +58,8 @@ pub(crate) fn parse(text: &JsonText, regions: &[RegionId]) -> Result<TableShape,
 
 impl<'a> RequestedDefinition<'a> {
     fn read(members: &'a Map<String, Value>) -> Result<Self, Problem> {
-        let name = text_of(members, "type")?.ok_or_else(|| bad("`type` is missing"))?;
+        let name = text_of(members, "type")?
+            .ok_or_else(|| bad("`type` is missing").advised(NAME_A_TYPE))?;
         let data_type = vocabulary::data_type(name);
         let data_type = data_type.ok_or_else(|| {
             let known: Vec<_> = vocabulary::DATA_TYPES.iter().map(|words| words.name).collect();
@@ -64,7 +69,7 @@ impl<'a> RequestedDefinition<'a> {
         if !vocabulary::is_resolver(resolver) {
             return Err(unknown_word("resolver", resolver, &data_type.resolvers));
         }
-        let strategy = object_of(members, "strategy")?;
+        let strategy = strategy_of(members)?;
         let mode = strategy.map_or(Ok(vocabulary::STRATEGY_MODES[0]), mode_of)?;
         strategy.map_or(Ok(()), |strategy| check_words(strategy, mode))?;
         let consistency = consistency_of(members)?;
@@ -191,6 +196,10 @@ fn object_of<'a>(
     value.as_object().map(Some).ok_or_else(|| bad(format!("`{name}` must be an object")))
 }
 
+fn strategy_of(members: &Map<String, Value>) -> Result<Option<&Map<String, Value>>, Problem> {
+    object_of(members, "strategy").map_err(|problem| problem.advised(WRITE_A_STRATEGY))
+}
+
 fn regions_of(members: &Map<String, Value>) -> Result<Option<Vec<&str>>, Problem> {
     let Some(value) = members.get("regions") else { return Ok(None) };
     let names = value.as_array().and_then(|names| names.iter().map(Value::as_str).collect());
@@ -203,6 +212,11 @@ fn bad(detail: impl Into<String>) -> Problem {
 
 fn not_yet(what: impl Into<String>) -> Problem {
     Problem::NotSupportedYet { what: what.into() }
+}
+
+fn unknown_member(name: &str, known: &[&str]) -> Problem {
+    let remedy = format!("Use only these fields: {}.", known.join(", "));
+    Problem::UnknownMember { name: excerpt(name) }.advised(remedy)
 }
 
 fn unknown_word(member: &'static str, word: &str, known: &[&str]) -> Problem {

@@ -6,6 +6,7 @@
 mod admission;
 mod capacity;
 mod console_backend;
+mod denied_definition;
 mod dispatch;
 mod feed_form;
 mod follower;
@@ -14,6 +15,7 @@ mod mounts;
 mod overdraft;
 mod peer_calls;
 mod retained;
+mod routing;
 mod watch;
 
 use core::pin::pin;
@@ -32,6 +34,7 @@ use tombolo_replication::read_router::Hop;
 use tombolo_settings::{Listener, ListenerUrl};
 
 pub(super) use self::mounts::MOUNT_METHODS;
+use self::routing::find_call;
 use crate::access::Access;
 use crate::admin::console::ConsoleMount;
 use crate::admin::counts::CountCache;
@@ -39,9 +42,7 @@ use crate::admin::events::{self, EventLog};
 use crate::data::changes::FeedStreams;
 use crate::http::connections::{ClientConnection, Connections};
 use crate::http::reply::{add_accept_patch, set_served_by};
-use crate::http::route::{
-    self, ListenerKind, MatchedPath, PATH_BYTES_MAX, Property, Route, Rule, Verb,
-};
+use crate::http::route::{ListenerKind, MatchedPath, Property, Route, Rule, Verb};
 use crate::http::unread;
 use crate::mount::{Mount, SocketService};
 use crate::openapi;
@@ -253,7 +254,9 @@ impl Api {
             // error names the setting.
             Err(problem) => return self.check_origin(request).and(Err(problem)),
         };
-        self.admit(request, call).await?;
+        if let Err(refusal) = self.admit(request, call).await {
+            return Err(Box::pin(self.explain_denial(request, call, refusal)).await);
+        }
         // Check the session token last, so that unknown routes stay 404.
         token?;
         let needs_data = route.has(Property::NeedsData);
@@ -336,27 +339,6 @@ impl Api {
     pub(crate) fn cx(&self) -> &ApiContext {
         &self.0.cx
     }
-}
-
-/// Returns the call that a request makes, or explains why there is no such call.
-fn find_call(request: &ApiRequest<'_>) -> Result<RoutedCall, Problem> {
-    let path = request.uri.path();
-    if path.len() > PATH_BYTES_MAX {
-        return Err(Problem::PathTooLong { bytes_max: PATH_BYTES_MAX });
-    }
-    let verb = Verb::from_method(request.method);
-    let escaped = || route::escaped(path, verb);
-    let route = request.route().ok_or_else(|| Problem::NoSuchRoute { escaped: escaped() })?;
-    if let Some(verb) = verb
-        && let Some(rule) = route.rule(verb)
-    {
-        return Ok(RoutedCall { route, verb, rule });
-    }
-    Err(Problem::MethodNotAllowed {
-        method: request.method.clone(),
-        allow: route.allow(),
-        escaped: escaped(),
-    })
 }
 
 /// Refuses unknown parameters, and those of other calls that would do harm if they were ignored.

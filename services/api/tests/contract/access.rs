@@ -1,6 +1,7 @@
 //! These tests cover a region that needs tokens.
 
 mod confinement;
+mod definitions;
 mod ending;
 mod explain;
 mod jwt;

@@ -31,7 +31,7 @@ async fn a_detail_names_the_key_the_table_or_the_cause() {
         ("DELETE", nobody, "", "", not_found),
         ("PUT", nobody, present, "1", not_found),
         ("PUT", alice, absent, "1", r#"Key "alice" already exists"#),
-        ("PUT", alice, &stale, "1", r#"Key "alice" has changed since that version"#),
+        ("PUT", alice, &stale, "1", r#"Key "alice" does not have that version"#),
         ("DELETE", once, "", "", immutable),
         ("GET", "/v1/tables/none/items/k", "", "", r#"Table "none" not found"#),
         ("PUT", users, "", counter, differs),

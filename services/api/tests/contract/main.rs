@@ -34,6 +34,7 @@ mod openapi;
 mod operators;
 mod overload;
 mod peers;
+mod remedies;
 mod reports;
 mod requests;
 mod resolvers;

@@ -12,11 +12,11 @@ use tombolo_resolvers::ResolverKind;
 
 use super::schema::{SchemaChange, added_fields};
 use super::{
-    bad, check_members, check_strategy, check_words, consistency_of, mode_of, not_yet, object_of,
-    strategy,
+    bad, check_members, check_strategy, check_words, consistency_of, mode_of, not_yet, strategy,
+    strategy_of, unknown_member,
 };
 use crate::http::vocabulary;
-use crate::problem::{Problem, excerpt};
+use crate::problem::Problem;
 
 /// Reads the alteration of a table that has the shape `present`, if it exists.
 pub(crate) fn parse(
@@ -30,7 +30,7 @@ pub(crate) fn parse(
     if members.is_empty() {
         return Err(bad("no field to change"));
     }
-    let strategy = object_of(members, "strategy")?;
+    let strategy = strategy_of(members)?;
     let mode = strategy.map(mode_of).transpose()?;
     let consistency = consistency_of(members)?;
     let schema = SchemaChange::read(members)?;
@@ -47,7 +47,7 @@ pub(crate) fn parse(
     }
     let unknown = |name: &&String| !vocabulary::ALTERATION_MEMBERS.contains(&name.as_str());
     if let Some(name) = members.keys().find(unknown) {
-        return Err(Problem::UnknownMember { name: excerpt(name) });
+        return Err(unknown_member(name, &vocabulary::ALTERATION_MEMBERS));
     }
     if let (Some(strategy), Some(mode)) = (strategy, mode) {
         check_words(strategy, mode)?;
