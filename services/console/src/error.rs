@@ -77,6 +77,14 @@ impl Error {
         }
     }
 
+    /// What to do, if the region has said so.
+    pub(crate) fn remedy(&self) -> Option<&str> {
+        match self {
+            Self::Refused(problem) => problem.remedy.as_deref(),
+            _ => None,
+        }
+    }
+
     /// A warning if a change may have taken effect despite the error.
     pub(crate) fn caution(&self) -> Option<&'static str> {
         const UNKNOWN: &str = "A change may still take effect. Check before you repeat it.";

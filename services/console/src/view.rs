@@ -48,6 +48,7 @@ pub(crate) struct ShownError {
     pub(crate) detail: String,
     pub(crate) code: Option<String>,
     pub(crate) caution: Option<&'static str>,
+    pub(crate) remedy: Option<String>,
 }
 
 impl Rendered {
@@ -128,6 +129,7 @@ impl Rendered {
                 detail: error.to_string(),
                 code: error.code().map(str::to_owned),
                 caution: error.caution(),
+                remedy: error.remedy().map(str::to_owned),
             });
         }
         self.with_status(Some(error.status()))

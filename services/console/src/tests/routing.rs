@@ -52,16 +52,17 @@ fn an_action_makes_one_call_and_redirects_to_its_notice() {
 }
 
 #[test]
-fn a_refusal_shows_its_detail_and_an_unknown_outcome() {
+fn a_refusal_shows_its_detail_its_remedy_and_an_unknown_outcome() {
     run(async {
         let mock = Mock::healthy();
         let problem = json!({
             "status": 503, "code": "busy", "title": "Busy", "detail": "Later", "outcome": "unknown",
+            "remedy": "Ask <b>",
         });
         mock.edit(OWN, "links/a%2Fb/pause", |it| *it = problem);
         let response = mock.request("/console/links/pause", Some("peer=a/b")).await;
         assert_eq!(response.status, 503);
-        assert_has(&text(response), &["Later", "may still take effect"]);
+        assert_has(&text(response), &["Later", "may still take effect", "\"remedy\">Ask &"]);
     });
 }
 
