@@ -26,7 +26,7 @@ pub(crate) enum CliError {
     #[error("{0}")]
     Refused(ProblemReply),
     /// A failure, and what to do about it.
-    #[error("{failure}\n{advice}")]
+    #[error("{failure}\nhelp: {advice}")]
     Advised {
         /// The failure, which decides the exit code.
         failure: Box<Self>,

@@ -60,6 +60,10 @@ impl fmt::Display for Address {
 }
 
 impl Address {
+    pub(crate) fn port(&self) -> u16 {
+        self.port
+    }
+
     /// Returns the address with the next port, which is the admin listener's default.
     pub(crate) fn next_port(&self) -> Self {
         Self { port: self.port.wrapping_add(1), ..self.clone() }

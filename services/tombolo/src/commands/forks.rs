@@ -51,8 +51,8 @@ pub(super) fn recover(
         return Ok(());
     }
     let advice = format!(
-        "start the region; `tombolo export-unshipped --data-dir {}` shows the values of the writes that \
-         were not recovered (see docs/operating/forked-history.md)",
+        "Start the region. `tombolo export-unshipped --data-dir {}` shows the values of the writes that \
+         were not recovered (see docs/operating/forked-history.md).",
         recovery.old_directory.display()
     );
     Err(CliError::Advised { failure: Box::new(CliError::LeftOut), advice })

@@ -42,6 +42,11 @@ pub(super) fn read(argument: &str, kind: ValueKind) -> Result<Vec<u8>, CliError>
         Err(error) if kind == ValueKind::Structure => {
             Err(usage(format!("the value{place} is not JSON ({error})")))
         }
+        Err(error) if text.trim_start().starts_with(['{', '[']) => Err(CliError::Advised {
+            failure: Box::new(usage(format!("the value{place} is not JSON ({error})"))),
+            advice: r#"JSON has double quotes around names and strings, as in '{"name":"Ada"}'."#
+                .to_owned(),
+        }),
         Err(error) => Err(usage(format!(
             "the value{place} is not JSON ({error}); to store a string, use --string or quote it: \
              '\"text\"'"

@@ -13,6 +13,7 @@ use super::{CommandContext, links, regions};
 use crate::cli::{OutputFormat, WatchArgs};
 use crate::client::{Address, CliClient, RestReply};
 use crate::failure::CliError;
+use crate::help;
 use crate::output::{Grid, plain};
 
 /// One region's description and links.
@@ -88,7 +89,7 @@ fn show(
         let (region, links) = match seen {
             Ok(seen) => seen,
             Err(failure) => {
-                unreachable.push(failure.to_string());
+                unreachable.push(help::with_remedy(failure));
                 continue;
             }
         };

@@ -4,6 +4,7 @@ mod addresses;
 mod batches;
 mod confirmation;
 mod floors;
+mod help;
 mod load;
 mod moving_in;
 mod resolvers;

@@ -328,5 +328,7 @@ fn a_region_that_cannot_be_asked_is_not_called_identical() {
         assert!(region["reason"].as_str().unwrap().contains(because), "{region}");
     }
     let run = CliRun::at(cluster.at("a"), &["verify"]).expect(1);
-    assert_eq!(run.errors, "tombolo: could not compare this region's data with b, c\n");
+    let expected = "tombolo: could not compare this region's data with b, c\n\
+        help: `tombolo status` shows which regions are reachable. Repeat the command when all are.\n";
+    assert_eq!(run.errors, expected);
 }

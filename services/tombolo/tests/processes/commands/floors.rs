@@ -18,7 +18,8 @@ fn the_exit_code_tells_too_little_from_unreachable_shares() {
 
     cluster.control_links_of("c", "pause");
     let refused = run(c, r#"patch stock tea {"decrement":31} --timeout-ms 200"#).expect(5);
-    assert!(refused.errors.ends_with("(allowance_exhausted)\n"), "{refused:?}");
+    let ending = "(allowance_exhausted)\nhelp: Retry later, or in a region that has enough.\n";
+    assert!(refused.errors.ends_with(ending), "{refused:?}");
     assert_eq!(
         run(c, r#"patch stock tea {"decrement":30}"#).expect(0).out,
         "KEY  VALUE\ntea  70\n"
@@ -26,7 +27,8 @@ fn the_exit_code_tells_too_little_from_unreachable_shares() {
     cluster.control_links_of("c", "resume");
     cluster.wait_connected();
     let refused = run(c, r#"patch stock tea {"decrement":61} --timeout-ms 20000"#).expect(4);
-    assert!(refused.errors.ends_with("(below_floor)\n"), "{refused:?}");
+    let ending = "(below_floor)\nhelp: Take less, or increment the counter first.\n";
+    assert!(refused.errors.ends_with(ending), "{refused:?}");
     run(c, r#"patch stock none {"decrement":1}"#).expect(3);
 }
 

@@ -59,7 +59,8 @@ fn an_installation_shows_its_differences_and_stops_at_a_failure() {
     let installed = run(a, "resolvers install f -", &LARGEST.replace("max", "min")).expect(0).out;
     assert_eq!(installed, format!("{differences}f installed, version 2, used by t\n"));
 
-    assert!(run(a, "resolvers delete f", "").expect(4).errors.ends_with("(resolver_in_use)\n"));
+    let ending = "(resolver_in_use)\nhelp: Drop the table, or give it another function.\n";
+    assert!(run(a, "resolvers delete f", "").expect(4).errors.ends_with(ending));
     run(a, "resolvers install g -", LARGEST).expect(0);
     run(a, "tables alter t --function g", "").expect(0);
     assert_eq!(run(a, "resolvers delete f", "").expect(0).out, "f deleted\n");

@@ -99,7 +99,9 @@ fn an_index_is_added_queried_and_dropped() {
     assert_eq!(keys(run(a, "scan t --index by_c --equal x --equal -5 -o json")), "d");
     assert_eq!(run(a, "scan t --reverse --keys-only --limit 3").expect(0).out, "KEY\nd\nc\nb\n");
     run(a, "tables alter t --drop-index by_c").expect(0);
-    assert!(run(a, "scan t --index by_c").expect(3).errors.ends_with("(no_such_index)\n"));
+    let ending = "(no_such_index)\nhelp: `tombolo tables indexes t` lists the indexes, and \
+                  `tombolo tables alter t --index NAME=/FIELD` adds one.\n";
+    assert!(run(a, "scan t --index by_c").expect(3).errors.ends_with(ending));
 }
 
 #[test]
@@ -120,8 +122,10 @@ fn a_transaction_writes_all_of_its_items_or_none() {
     );
     let writes = json!({"writes": [entry("t", "new"), entry("u", "y")]});
     let refused = run(a, &format!("transact {writes}")).expect(4).errors;
+    let ending =
+        "(version_mismatch)\nhelp: Read the current state, and decide whether to write again.\n";
     assert!(
-        refused.starts_with("tombolo: Entry 1: Key ") && refused.ends_with("(version_mismatch)\n"),
+        refused.starts_with("tombolo: Entry 1: Key ") && refused.ends_with(ending),
         "{refused}"
     );
     assert_eq!(keys(run(a, "get t z x -o json")), "z x");
