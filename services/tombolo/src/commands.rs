@@ -59,6 +59,7 @@ pub(crate) fn run(options: &ClientArgs, command: &CliCommand) -> ExitCode {
     match execute(options, command) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
+            let failure = crate::help::add(options, command, failure);
             let failure = with_space_advice(options, command, failure);
             report(options.output, &failure);
             ExitCode::from(&failure)

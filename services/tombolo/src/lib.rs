@@ -7,6 +7,7 @@ mod commands;
 mod demo;
 mod failure;
 mod health;
+mod help;
 mod omitted_spaces;
 mod output;
 mod profile;
@@ -54,6 +55,7 @@ pub fn run() -> ExitCode {
         }
         Err(error) => {
             logging::print_error(&error);
+            help::print_for_start(&command, &error);
             ExitCode::FAILURE
         }
     };
