@@ -47,6 +47,31 @@ class Users(unittest.TestCase):
         for token in ("", None, lambda: None, "a\r\nb€", "x" * 1_000_000):
             self.assertRaisesRegex(Refused, "unauthenticated", self.db.with_token(token).put, "notes", "a", 1)
 
+    def test_an_error_says_what_to_do(self):
+        with self.assertRaises(Refused) as refused:
+            self.db.put("none", "a", 1)
+        remedy = "Check the name, or define the table."
+        self.assertEqual(refused.exception.remedy, remedy)
+        self.assertEqual(str(refused.exception), f'Table "none" not found (no_such_table)\nhelp: {remedy}')
+
+    def test_a_token_that_may_change_no_table_ensures_only_what_exists(self):
+        first = {"type": "document"}
+        second = {**first, "indexes": {"by_n": {"fields": ["/n"]}}}
+        table = self.db.define_table("ensured", second)
+        self.addCleanup(self.db.drop_table, "ensured")
+        ann = self.db.with_token(self.jwts["ann"])
+        self.assertEqual([ann.ensure_table("ensured", it) for it in (second, first)], [table, table])
+        for name, definition, cause in (
+            ("ensured", {**first, "indexes": {"by_m": {"fields": ["/m"]}}}, 'may not make: .* no index "by_m"'),
+            ("ensured", {"type": "set"}, 'may not make: .* "document", not "set"'),
+            ("missing", first, "lacks the scope administer"),
+        ):
+            with self.assertRaisesRegex(Refused, cause) as refused:
+                ann.ensure_table(name, definition)
+            self.assertEqual(refused.exception.code, "forbidden")
+            self.assertIn("`administer`", refused.exception.remedy)
+        self.assertEqual([it for it in self.db.tables() if it["name"] != "notes"], [table])
+
     def test_only_a_fault_of_the_region_moves_other_users(self):
         for status, code in [
             (429, "rate_limited"),

@@ -33,6 +33,31 @@ void test("a missing or damaged token is refused", async () => {
     }
 });
 
+void test("an error says what to do", async () => {
+    const remedy = "Check the name, or define the table.";
+    const message = `Table "none" not found (no_such_table)\nhelp: ${remedy}`;
+    await assert.rejects(db.put("none", "a", 1), { remedy, message });
+});
+
+void test("a token that may change no table ensures only what exists", async () => {
+    const first = { type: "document" } as const;
+    const second = { ...first, indexes: { by_n: { fields: ["/n"] } } };
+    const table = await db.defineTable("ensured", second);
+    const ann = db.withToken(await jwt("ann"));
+    for (const definition of [second, first]) assert.deepEqual(await ann.ensureTable("ensured", definition), table);
+    const third = { ...first, indexes: { by_m: { fields: ["/m"] } } };
+    for (const [name, definition, message] of [
+        ["ensured", third, /may not make: .* no index "by_m"/],
+        ["ensured", { type: "set" }, /may not make: .* "document", not "set"/],
+        ["missing", first, /lacks the scope administer/],
+    ] as const) {
+        await assert.rejects(ann.ensureTable(name, definition), { code: "forbidden", message, remedy: /`administer`/ });
+    }
+    const others = (await db.tables()).filter(({ name }) => name !== "notes");
+    assert.deepEqual(others, [table]);
+    await db.dropTable("ensured");
+});
+
 void test("only a fault of the region moves other users", async () => {
     for (const [fault, expected] of [
         [refuse(429, "rate_limited"), [0, 0, 0]],

@@ -15,6 +15,8 @@ import unittest
 import urllib.request
 from pathlib import Path
 
+from tombolo.testing import start_cluster
+
 from demo import BINARY, demo
 
 ROOT = Path(os.environ["TOMBOLO_ROOT"])
@@ -33,6 +35,22 @@ REGIONS = '["http://localhost:7401", "http://localhost:7411", "http://localhost:
 PRELUDES = {
     "python": f"from tombolo import Client\ndb = Client({REGIONS})\n",
     "ts": f'import {{ Client }} from "tombolo";\nconst db = new Client({REGIONS});\n',
+}
+# An operator makes each change of a table. The application then checks the table itself, as it does at every start.
+OPERATORS = {
+    "python": """import tombolo
+operator = tombolo.Client(URLS, token=TOKEN)
+def ensure_table(name, definition):
+    operator.ensure_table(name, definition)
+    return db.ensure_table(name, definition)
+""",
+    "ts": """import * as tombolo from "tombolo";
+const operator = new tombolo.Client(URLS, { token: TOKEN });
+const ensureTable: typeof operator.ensureTable = async (name, definition) => {
+    await operator.ensureTable(name, definition);
+    return db.ensureTable(name, definition);
+};
+""",
 }
 
 
@@ -57,6 +75,29 @@ def steps(page):
 def on_ports_of(cluster, code):
     offset = int(cluster.urls[0].rpartition(":")[2]) - 7401
     return PORT.sub(lambda match: f"{match[1]}{int(match[2]) + offset}", code)
+
+
+def with_client(language, code):
+    has_client = language not in PRELUDES or re.search(r"^(const )?db = ", code, re.MULTILINE)
+    return code if has_client else PRELUDES[language] + code
+
+
+def as_application(language, code, cluster):
+    """Gives each client of the program the token that docs/operating/security.md advises for an application."""
+    admin_url = cluster.regions[0].admin_url
+    create = [BINARY, "tokens", "create", "app", "--scopes", "read,write", "--admin-url", admin_url]
+    token = subprocess.check_output(create, env=os.environ | {"TOMBOLO_TOKEN": cluster.token}, text=True).strip()
+    client = r'(Client\((?:\[.*?\]|".*?"))'
+    if language == "python":
+        code = re.sub(client, rf'\1, token="{token}"', code)
+    else:
+        code = re.sub(client + r"\)", r"\1, { })", code)
+        code = re.sub(client + ", {", rf'\1, {{ token: "{token}",', code)
+    code = re.sub(r"\bdb\.(?=(define|alter|drop)_?[tT]able)", "operator.", code)
+    code = re.sub(r"\bdb\.(?=ensure_?[tT]able)", "", code)
+    code = re.sub(r"http://localhost:74(\d)1", lambda match: cluster.urls[int(match[1])], code)
+    operator = OPERATORS[language].replace("URLS", json.dumps(cluster.urls))
+    return operator.replace("TOKEN", json.dumps(cluster.token)) + code
 
 
 def run(command, cluster, folder, code=""):
@@ -126,13 +167,9 @@ class Examples(unittest.TestCase):
                 for command, output in steps(page):
                     self.follow(command, output, cluster, folder)
 
-    def run_program(self, language, code):
-        if language in PRELUDES and not re.search(r"^(const )?db = ", code, re.MULTILINE):
-            code = PRELUDES[language] + code
+    def run_program(self, language, program, cluster):
         # Node finds the installed client from a folder below this one.
-        with demo("--wan", "none") as cluster, tempfile.TemporaryDirectory(dir=".") as folder:
-            wait_until(has_elected, cluster)
-            program = on_ports_of(cluster, code)
+        with tempfile.TemporaryDirectory(dir=".") as folder:
             if "\ndef test_" in program:
                 Path(folder, "test_page.py").write_text(program)
                 result = run(["bash", "-c", '"$0" -m pytest >&2', sys.executable], cluster, folder)
@@ -146,7 +183,8 @@ class Examples(unittest.TestCase):
                 script = f"../node_modules/.bin/tsc {options} page.mts && node page.mjs"
                 result = run(["bash", "-c", script], cluster, folder)
         self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
-        self.assertEqual(result.stdout.splitlines(), re.findall(r"(?:print|console\.log)\(.*(?:  #| //) (.*)", code))
+        shown = re.findall(r"(?:print|console\.log)\(.*(?:  #| //) (.*)", program)
+        self.assertEqual(result.stdout.splitlines(), shown)
 
     def test_each_program_prints_what_its_comments_say(self):
         shown = [page for page in pages() if page not in APPLICATIONS]
@@ -154,9 +192,22 @@ class Examples(unittest.TestCase):
         self.assertTrue(programs)
         programs += [(CLIENTS / "python/README.md", "python"), (CLIENTS / "typescript/README.md", "js")]
         for page, language in programs:
-            with self.subTest(str(page), language=language):
+            with self.subTest(str(page), language=language), demo("--wan", "none") as cluster:
                 self.assertTrue(blocks(page, language))
-                self.run_program(language, "".join(blocks(page, language)))
+                wait_until(has_elected, cluster)
+                code = with_client(language, "".join(blocks(page, language)))
+                self.run_program(language, on_ports_of(cluster, code), cluster)
+
+    def test_each_program_for_applications_works_with_the_token_of_an_application(self):
+        # The page on testing starts clusters of its own.
+        others = [*APPLICATIONS, ROOT / "docs/build/testing.md"]
+        shown = [page for page in pages() if page.parent.name == "build" and page not in others]
+        programs = [(page, language) for page in shown for language in PRELUDES if blocks(page, language)]
+        self.assertTrue(programs)
+        for page, language in programs:
+            with self.subTest(str(page), language=language), start_cluster(tokens=True) as cluster:
+                code = with_client(language, "".join(blocks(page, language)))
+                self.run_program(language, as_application(language, code, cluster), cluster)
 
     def test_each_excerpt_is_in_its_application(self):
         for page, folder in APPLICATIONS.items():

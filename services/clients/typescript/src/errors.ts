@@ -14,6 +14,8 @@ export const SESSION_LOST: Problem = {
 /** The base of all errors of a call. */
 export class TomboloError extends Error {
     override name = "TomboloError";
+    /** What to do, if a region has said so. */
+    remedy: string | undefined;
 }
 
 /** No region answered, and nothing was written. */
@@ -37,7 +39,8 @@ export class Refused extends TomboloError {
     readonly session_lost: boolean;
 
     constructor(readonly problem: Problem) {
-        super(`${problem.detail} (${problem.code})`);
+        super(`${problem.detail} (${problem.code})${problem.remedy ? `\nhelp: ${problem.remedy}` : ""}`);
+        this.remedy = problem.remedy;
         this.status = problem.status;
         this.code = problem.code;
         this.index = problem.index;
@@ -70,6 +73,7 @@ export class OutcomeUnknown extends TomboloError {
         readonly repeat: () => Promise<unknown>,
     ) {
         super(`The write to ${region} may have taken effect: ${cause.message}`);
+        if (cause instanceof TomboloError) this.remedy = cause.remedy;
     }
 }
 

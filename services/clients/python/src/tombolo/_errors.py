@@ -16,7 +16,9 @@ SESSION_LOST: Problem = {
 
 
 class TomboloError(Exception):
-    """The base of all errors of a call."""
+    """The base of all errors of a call. `remedy` says what to do, if a region has said so."""
+
+    remedy: str | None = None
 
 
 class Unreachable(TomboloError):
@@ -42,11 +44,13 @@ class Refused(TomboloError):
         self.problem = problem
         self.status = problem["status"]
         self.code = problem["code"]
+        self.remedy = problem.get("remedy")
         self.index = problem.get("index")
         self.session_lost = problem.get("session_lost", False)
 
     def __str__(self) -> str:
-        return f"{self.problem['detail']} ({self.code})"
+        message = f"{self.problem['detail']} ({self.code})"
+        return f"{message}\nhelp: {self.remedy}" if self.remedy else message
 
 
 class ConditionFailed(Refused):
@@ -68,6 +72,7 @@ class OutcomeUnknown(TomboloError):
     def __init__(self, cause: Exception, region: str, key: str | None, repeat: Callable[[], Any]) -> None:
         super().__init__(f"The write to {region} may have taken effect: {cause}")
         self.cause = cause
+        self.remedy = cause.remedy if isinstance(cause, TomboloError) else None
         self.region = region
         self.idempotency_key = key
         self.repeat = repeat

@@ -242,6 +242,8 @@ class Problem(TypedDict):
     detail: str
     outcome: Outcome
     retryable: bool
+    # What to do, for people. It is missing where the detail says enough.
+    remedy: NotRequired[str]
     index: NotRequired[int]
     # For `allowance_exhausted`: the share of each region.
     shares: NotRequired[dict[str, int]]
