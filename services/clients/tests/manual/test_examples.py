@@ -86,7 +86,9 @@ def as_application(language, code, cluster):
     """Gives each client of the program the token that docs/operating/security.md advises for an application."""
     admin_url = cluster.regions[0].admin_url
     create = [BINARY, "tokens", "create", "app", "--scopes", "read,write", "--admin-url", admin_url]
-    token = subprocess.check_output(create, env=os.environ | {"TOMBOLO_TOKEN": cluster.token}, text=True).strip()
+    environment = os.environ | {"TOMBOLO_TOKEN": cluster.token}
+    token = subprocess.run(create, env=environment, capture_output=True, text=True, check=True).stdout.strip()
+    cluster.converged()
     client = r'(Client\((?:\[.*?\]|".*?"))'
     if language == "python":
         code = re.sub(client, rf'\1, token="{token}"', code)
