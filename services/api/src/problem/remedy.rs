@@ -51,10 +51,10 @@ impl Problem {
             Self::AdminPath { .. } => {
                 Some("Ask the admin listener, by default on the next port.".into())
             }
-            Self::WrongOperation { data_type, .. }
-            | Self::Submit(SubmitError::Refused(WriteRefusal::Operation(
-                OperationError::Unsupported { data_type, .. },
-            ))) => operations_of(*data_type),
+            Self::WrongOperation { data_type, .. } => Some(patches_of(*data_type).into()),
+            Self::Submit(SubmitError::Refused(WriteRefusal::Operation(
+                OperationError::Unsupported { data_type, operation: "put" },
+            ))) if !data_type.operations().is_empty() => Some(patches_of(*data_type).into()),
             _ if self.lacks_administer() && matches!(subject, Subject::Table { .. }) => {
                 Some(ADMINISTER.into())
             }
@@ -100,16 +100,13 @@ fn by_code(code: Code, entry: ProblemEntry, subject: Subject<'_>) -> Option<&'st
     }
 }
 
-/// Names the writes that a data type takes.
-fn operations_of(data_type: DataType) -> Option<Cow<'static, str>> {
-    if data_type == DataType::Register {
-        return Some("A register takes no patch, so put its whole value.".into());
-    }
+/// Names the patches that a data type takes.
+fn patches_of(data_type: DataType) -> String {
+    let noun = data_type.noun();
     let patches: Vec<_> =
         data_type.operations().iter().map(|name| format!("{{\"{name}\":…}}")).collect();
     if patches.is_empty() {
-        return Code::WrongTypeOperation.remedy().map(Cow::Borrowed);
+        return format!("A {noun} takes no patch, so put its whole value.");
     }
-    let patches = super::alternatives(&patches.join(", "));
-    Some(format!("A {} takes a patch with {patches}.", data_type.noun()).into())
+    format!("A {noun} takes a patch with {}.", super::alternatives(&patches.join(", ")))
 }
