@@ -110,12 +110,12 @@ fn memory_resources(budget: &MemoryBudget) -> [Resource; 3] {
     [
         Resource::bytes(
             "unsent_answers",
-            "the long answers that clients have not read",
+            "unread responses",
             "Find the slow clients, or raise http.unsent_bytes_max.",
         )
         .set_by("http.unsent_bytes_max")
         .at(unsent.bytes, unsent.bytes_max),
-        Resource::bytes("arriving_bodies", "the bodies that are arriving", remedy)
+        Resource::bytes("arriving_bodies", "uploads in progress", remedy)
             .set_by("region.memory_bytes_max")
             .at(arriving.bytes + uploading.bytes, arriving.bytes_max),
         Resource::bytes("decoded_requests", "the memory of running requests", remedy)

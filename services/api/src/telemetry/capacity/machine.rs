@@ -134,7 +134,7 @@ fn backup_space(region: &Region) -> Option<Resource> {
     let needed_bytes = to_come.saturating_mul(newest_bytes.max(own_bytes) + mean_archive_bytes);
     let resource = Resource::bytes(
         "backup_space",
-        "the disk of the backups, with those that are still to come",
+        "the backup disk, with planned backups",
         "Enlarge the file system of backup.directory, or move manual backups away. With a schedule, a lower \
          backup.keep helps too.",
     );

@@ -38,7 +38,7 @@ fn storage(region: &Region) -> Vec<Resource> {
         .at(region.maintenance().journal().retained_bytes(), settings.journal.journal_bytes_max),
         Resource::bytes(
             "idempotency_keys",
-            "idempotency keys, until the cluster has recorded protocol 5",
+            "idempotency keys during an upgrade",
             "Upgrade or start each member and witness that `tombolo doctor` names, or raise \
              requests.idempotency_bytes_max in every region.",
         )
@@ -47,7 +47,7 @@ fn storage(region: &Region) -> Vec<Resource> {
         .at(key_bytes, settings.requests.idempotency_bytes_max),
         Resource::bytes(
             "transfer_spool",
-            "the spool of its state transfer",
+            "the disk for copying a region",
             "Raise replication.spool_bytes_max and restart the region, or send fewer writes until the copy has ended.",
         )
         .set_by("replication.spool_bytes_max")
@@ -85,7 +85,7 @@ fn catalog(region: &Region) -> Vec<Resource> {
         )
         .fills(Fills::WithTime)
         .at(catalog.len(), Catalog::TABLES_MAX),
-        Resource::count("indexes", "the indexes of the table with the most", "Drop unused indexes.")
+        Resource::count("indexes", "indexes per table", "Drop unused indexes.")
             .fills(Fills::ByOperators)
             .at(indexes.unwrap_or(0), INDEXES_MAX),
         Resource::count("resolvers", "the custom resolvers", "Delete unused resolvers.")
@@ -96,7 +96,7 @@ fn catalog(region: &Region) -> Vec<Resource> {
             .at(region.cluster().members().listed().len(), Membership::MEMBERS_MAX),
         Resource::count(
             "unplanned_failovers",
-            "the unplanned failovers that one table remembers",
+            "unplanned failovers per table",
             "Bring back or remove a member that is away, and find out why the home keeps failing.",
         )
         .fills(Fills::WithTime)
@@ -143,7 +143,7 @@ fn queues(region: &Region) -> Vec<Resource> {
         .at(region.peers().waiting_requests(), settings.http.waiting_requests_max),
         Resource::bytes(
             "held_back_changes",
-            "the received changes that wait for their causes",
+            "changes waiting for earlier ones",
             "Repair the link that `tombolo links` shows as down or lagging.",
         )
         .set_by("replication.held_back_bytes_max")
