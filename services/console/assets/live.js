@@ -134,7 +134,8 @@ function lose() {
 
 function showLogin() {
   disconnect();
-  location.assign("login");
+  const page = (location.origin + location.pathname).slice(document.baseURI.length);
+  location.assign(`login?next=${encodeURIComponent(page + location.search)}`);
 }
 
 // A refused stream looks like a broken one. The login page redirects only while the session lasts.

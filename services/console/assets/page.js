@@ -118,9 +118,8 @@ document.addEventListener("click", ({ target }) => {
   if (target.matches("[data-back]")) history.back();
   if (target.matches("#skip")) byId("main").focus();
   if (target.matches("[data-check-all]")) {
-    for (const box of target.form.elements) {
-      if (box.name === target.dataset.checkAll && !box.disabled) box.checked = target.checked;
-    }
+    const boxes = byId(target.dataset.checkAll).querySelectorAll("[type=checkbox]");
+    for (const box of boxes) box.checked = target.checked;
   }
 });
 
@@ -167,8 +166,6 @@ onReady(() => {
       storage()?.setItem(name, target.value);
     });
   }
-  // On a narrow screen the navigation is one scrolling row.
-  byId("nav").scrollLeft = (byId("nav").querySelector("[aria-current]")?.offsetLeft ?? 0) - 120;
   document.querySelectorAll("textarea[data-line]").forEach(selectFaultyLine);
   decorate(document);
   setInterval(() => showTimes(document), 1000);

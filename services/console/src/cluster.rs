@@ -11,6 +11,7 @@ mod resources;
 mod settings;
 mod spaces;
 mod status;
+mod storage;
 mod tone;
 
 use tombolo_findings::Finding;
@@ -25,7 +26,6 @@ use crate::view::PageResult;
 pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<PageResult> {
     Some(match (method, path) {
         (Method::Get, "overview") => overview::show(cx).await,
-        (Method::Get, "map") => map::show(cx).await,
         (Method::Get, "links") => links::show(cx).await,
         (Method::Get, "links/pause") => links::confirm_pause(cx).await,
         (Method::Post, "links/pause") => links::act(cx, LinkOperation::Pause).await,
@@ -34,13 +34,14 @@ pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<Pa
         (Method::Get, "event-log") => event_log::show(cx).await,
         (Method::Get, "latency") => latency::show(cx).await,
         (Method::Get, "charts") => latency::charts(cx).await,
-        (Method::Get, "members" | "members/add") => members::show(cx).await,
+        (Method::Get, "map" | "members" | "members/add") => members::show(cx).await,
         (Method::Get, "members/command") => members::command(cx),
         (Method::Post, "members/add") => members::add(cx).await,
         (Method::Get, "members/remove") => members::confirm_removal(cx).await,
         (Method::Post, "members/remove") => members::remove(cx).await,
         (Method::Get, "members/promote") => members::confirm_promotion(cx).await,
         (Method::Post, "members/promote") => members::promote(cx).await,
+        (Method::Get, "storage") => storage::show(cx).await,
         (Method::Get, "settings") => settings::show(cx).await,
         (Method::Get, "spaces") => spaces::show(cx).await,
         (Method::Get, "spaces/tables") => spaces::tables(cx).await,

@@ -10,9 +10,12 @@ use tombolo_replication::space::SpaceName;
 use crate::backend::Backend;
 use crate::cluster::alarms::AlarmBadge;
 use crate::context::{Context, Method};
+use crate::data::paging::with_filled;
 use crate::error::Error;
 use crate::http::{ConsoleRequest, ConsoleResponse, ResponseContent};
-use crate::layout::{Layout, LoginPage, NavSection};
+use crate::layout::Layout;
+use crate::login::{LoginPage, own_page, page_after_login};
+use crate::navigation::NavSection;
 use crate::notices::Notices;
 use crate::peer_cache::PeerCache;
 use crate::regions::AdminUrls;
@@ -98,7 +101,7 @@ impl Console {
         assets::respond(page_path(request), version.as_deref()).filter(|_| request.form.is_none())
     }
 
-    /// The login page, with `message` as an error. It shows nothing of the request.
+    /// The login page, with `message` as an error. It leads back to the page of a `GET`.
     pub fn login(
         &self,
         request: &ConsoleRequest,
@@ -107,10 +110,14 @@ impl Console {
     ) -> ConsoleResponse {
         let region = &*self.region;
         let base = &url::base(&request.path);
-        ConsoleResponse::document(
-            status,
-            &LoginPage { region, base, message, version: assets::version() },
-        )
+        let next = match page_path(request) {
+            "login" => page_after_login(&request.query),
+            _ if request.form.is_some() => None,
+            path => own_page(path, &request.query),
+        };
+        let action = with_filled("login", &[("next", &next.unwrap_or_default())]);
+        let page = LoginPage { region, base, action, message, version: assets::version() };
+        ConsoleResponse::document(status, &page)
     }
 
     /// Answers a request. It must run where `tokio::task::spawn_local` works.
@@ -140,6 +147,11 @@ impl Console {
             }
             if NavSection::of(path) == Some(NavSection::Tokens) && !cx.is_default() {
                 return redirect(&request, &(cx.space_console(DEFAULT_SPACE) + "tokens"));
+            }
+            if path == "login"
+                && let Some(next) = page_after_login(&request.query)
+            {
+                return redirect(&request, &next);
             }
             if path == "login" || path == "overview" && !cx.may_monitor() {
                 return redirect(&request, &NavSection::first(&cx).path());

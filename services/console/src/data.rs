@@ -31,7 +31,7 @@ use crate::view::{PageResult, Rendered};
 pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<PageResult> {
     use Method::{Get, Post};
     Some(match (method, path) {
-        (Get, "tables") => tables::list(cx).await,
+        (Get, "tables") => tables::list(cx, tables::Listed::All).await,
         (Get, "tables/new") => tables::create_form(cx).await,
         (Post, "tables/new") => tables::create(cx).await,
         (Get, "tables/edit") => tables::alter_form(cx).await,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use askama::Template;
 
 use crate::error::Error;
-pub(crate) use crate::layout::NavSection;
+pub(crate) use crate::navigation::NavSection;
 use crate::notices::SuccessNotice;
 use crate::url::encode;
 

@@ -124,8 +124,10 @@ impl ConsoleMount {
             )),
             _ => return refusal,
         };
-        let page =
-            self.console.login(&describe(request), refusal.status().as_u16(), message.as_deref());
+        // The form of a refused request is not read, but its path must not be taken for a page.
+        let form = (request.method == Method::POST).then(Vec::new);
+        let asked = ConsoleRequest { form, ..describe(request) };
+        let page = self.console.login(&asked, refusal.status().as_u16(), message.as_deref());
         let Ok(mut page) = self.convert(cx, request.method, page) else { return refusal };
         for name in [header::WWW_AUTHENTICATE, header::RETRY_AFTER] {
             if let Some(value) = refusal.headers().get(&name) {

@@ -1,4 +1,4 @@
-//! The Latency page, and the data of all charts.
+//! The Requests page, and the data of all charts.
 
 mod words;
 
@@ -7,10 +7,8 @@ use std::time::Duration;
 
 use askama::Template;
 use serde_json::{Map, json};
-use tombolo_bodies::links::{LinkBody, LinksBody};
 use tombolo_bodies::series::{RouteSeriesBody, SeriesBody};
 
-use super::tone::Tone;
 use crate::context::Context;
 use crate::format;
 use crate::view::{NavSection, PageResult, Rendered};
@@ -20,11 +18,10 @@ type ChartLine = Vec<Option<f64>>;
 
 #[derive(Template)]
 #[template(path = "cluster/latency.html")]
-struct Latency<'a> {
+struct RequestsPage<'a> {
     cx: &'a Context,
     regions: Vec<String>,
     series: &'a SeriesBody,
-    links: Vec<LinkBody>,
     /// The route whose charts are shown: the one asked for, or else the busiest.
     chosen: Option<&'a RouteSeriesBody>,
 }
@@ -34,11 +31,10 @@ pub(super) async fn show(cx: &Context) -> PageResult {
     // Only the console's pages are measured. Its calls, here and to peers, never enter the series.
     series.routes.retain(|it| !it.route.starts_with("/console"));
     series.routes.sort_by_cached_key(|it| (!it.route.starts_with("/v1/"), Reverse(it.total())));
-    let LinksBody { links } = cx.get_shown("/v1/links").await?;
     let asked = series.routes.iter().find(|route| cx.param("route") == Some(&route.name()));
     let chosen = asked.or(series.routes.first());
-    let page = Latency { cx, regions: cx.members().await?, series: &series, links, chosen };
-    Ok(Rendered::page(NavSection::Latency, "Latency", &page)?.live_every(Duration::from_secs(2)))
+    let page = RequestsPage { cx, regions: cx.members().await?, series: &series, chosen };
+    Ok(Rendered::page(NavSection::Requests, "Requests", &page)?.live_every(Duration::from_secs(2)))
 }
 
 /// The lines of the charts that the parameter `chart` names.

@@ -1,4 +1,4 @@
-//! The Links page: each link of any region, with its breakers, history and actions.
+//! The Links page: all links as a matrix, and those of one region with their history and actions.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -6,8 +6,7 @@ use std::time::Duration;
 use askama::Template;
 use tombolo_bodies::links::{BreakerTransitionBody, LinkBody, LinkState, LinksBody};
 use tombolo_bodies::tables::TablesBody;
-use tombolo_findings::LinkFigures;
-use tombolo_findings::PauseImpact;
+use tombolo_findings::{ClusterStatus, LinkFigures, PauseImpact, RegionReport};
 
 use super::status;
 use super::tone::Tone;
@@ -15,8 +14,8 @@ use crate::backend::AdminCall;
 use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::error::Error;
-use crate::url;
 use crate::view::{NavSection, PageResult, Rendered};
+use crate::{format, url};
 
 /// An action on a link.
 #[derive(Clone, Copy, Debug)]
@@ -30,6 +29,7 @@ pub(super) enum LinkOperation {
 #[template(path = "cluster/links.html")]
 struct LinksPage<'a> {
     cx: &'a Context,
+    status: ClusterStatus,
     regions: Vec<String>,
     links: Vec<LinkBody>,
     /// The reason why the region's links are unknown.
@@ -61,7 +61,8 @@ pub(super) async fn show(cx: &Context) -> PageResult {
         Err(error) => return Err(error),
     };
     let names_default = cx.is_default_of_several().await;
-    let page = LinksPage { cx, regions: cx.members().await?, links, fault, names_default };
+    let status = status::read(cx).await?;
+    let page = LinksPage { cx, status, regions: cx.members().await?, links, fault, names_default };
     let interval = if cx.shown() == cx.region() { Duration::ZERO } else { Duration::from_secs(1) };
     Ok(Rendered::page(NavSection::Links, "Links", &page)?.live_every(interval))
 }
@@ -92,9 +93,9 @@ pub(super) async fn act(cx: &Context, action: LinkOperation) -> PageResult {
         LinkOperation::Resume => {
             format!("You resumed the link from {at} to {peer}. Reconnecting takes a moment.")
         }
-        LinkOperation::Resync => format!(
-            "The resync of {at} with {peer} has begun. The Convergence page shows the result."
-        ),
+        LinkOperation::Resync => {
+            format!("The resync of {at} with {peer} has begun. The Compare tab shows the result.")
+        }
     };
     let back = match cx.param("from") {
         Some("overview") => "overview".to_owned(),
@@ -150,6 +151,10 @@ impl LinksPage<'_> {
             _ => vec![near(LinkOperation::Pause), near(LinkOperation::Resync)],
         }
     }
+}
+
+fn age(report: &RegionReport) -> String {
+    format!("under {} old", format::counted(report.age.as_secs().max(1) + 1, "second"))
 }
 
 /// The transitions of all breakers of `link`, each with its path, newest first.

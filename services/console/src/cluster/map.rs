@@ -1,4 +1,4 @@
-//! The Map page: regions at their coordinates, and the same links as a matrix.
+//! The map shows the regions at their coordinates, and the links between them.
 //!
 //! The projection is equirectangular: x is the longitude and y the negated latitude.
 
@@ -7,12 +7,8 @@ use tombolo_bodies::links::LinkState;
 use tombolo_findings::LinkFigures;
 use tombolo_findings::{ClusterStatus, RegionReport};
 
-use super::status;
 use super::tone::Tone;
 use crate::assets;
-use crate::context::Context;
-use crate::format;
-use crate::view::{NavSection, PageResult, Rendered};
 
 /// Width over height, as in the style sheet.
 const ASPECT: f64 = 2.4;
@@ -47,28 +43,28 @@ struct Edge {
 
 #[derive(Template)]
 #[template(path = "cluster/map.html")]
-struct MapPage<'a> {
-    status: &'a ClusterStatus,
+pub(super) struct RegionMap<'a> {
     viewport: Viewport,
     markers: Vec<Marker<'a>>,
     edges: Vec<Edge>,
     version: &'a str,
 }
 
-pub(super) async fn show(cx: &Context) -> PageResult {
-    let status = &status::read(cx).await?;
-    let viewport = Viewport::around(&status.reports.iter().filter_map(project).collect::<Vec<_>>());
-    let markers = markers(status, &viewport);
-    let mut edges = Vec::new();
-    for (index, a) in markers.iter().enumerate() {
-        edges.extend(markers.iter().skip(index + 1).map(|b| edge(status, &viewport, a, b)));
+impl<'a> RegionMap<'a> {
+    pub(super) fn new(status: &'a ClusterStatus) -> Self {
+        let points: Vec<_> = status.reports.iter().filter_map(project).collect();
+        let viewport = Viewport::around(&points);
+        let markers = markers(status, &viewport);
+        let mut edges = Vec::new();
+        for (index, a) in markers.iter().enumerate() {
+            edges.extend(markers.iter().skip(index + 1).map(|b| edge(status, &viewport, a, b)));
+        }
+        Self { viewport, markers, edges, version: assets::version() }
     }
-    let page = MapPage { status, viewport, markers, edges, version: assets::version() };
-    Rendered::page(NavSection::Map, "Map", &page).map(Rendered::live)
-}
 
-fn age(report: &RegionReport) -> String {
-    format!("under {} old", format::counted(report.age.as_secs().max(1) + 1, "second"))
+    fn has_unplaced(&self) -> bool {
+        self.markers.iter().any(|marker| marker.report.coordinates().is_none())
+    }
 }
 
 fn project(report: &RegionReport) -> Option<MapPoint> {
@@ -131,7 +127,7 @@ fn edge(status: &ClusterStatus, viewport: &Viewport, a: &Marker<'_>, b: &Marker<
     let to = &b.report.name;
     let directions = [status.link(from, to), status.link(to, from)].into_iter().flatten();
     let (tone, label) = match directions.max_by_key(|link| (link.state(), link.inbound_lag_ms)) {
-        Some(link) if link.state() <= LinkState::Lagging => (link.state().tone(), link.lag()),
+        Some(link) if link.state() == LinkState::Up => (link.state().tone(), link.round_trip()),
         Some(link) => (link.state().tone(), link.state().label()),
         None => ("idle", "unknown".to_owned()),
     };

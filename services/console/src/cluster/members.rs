@@ -1,11 +1,16 @@
-//! The Members page: the regions and their agreement; adding, removing and promoting.
+//! The Regions page: the map and one row for each region; adding, removing and promoting.
 
 use askama::Template;
 use serde_json::json;
 use tombolo_bodies::members::{
     AgreementBody, MemberBody, MembersBody, PromotionBody, TransferBody,
 };
+use tombolo_findings::{ClusterStatus, LinkFigures, RegionReport};
 
+use super::map::RegionMap;
+use super::resources::ResourceFigures;
+use super::status;
+use super::tone::Tone;
 use crate::backend::AdminCall;
 use crate::command::ShellCommand;
 use crate::context::Context;
@@ -15,8 +20,10 @@ use crate::{format, url};
 
 #[derive(Template)]
 #[template(path = "cluster/members.html")]
-struct MembersPage<'a> {
+struct RegionsPage<'a> {
     cx: &'a Context,
+    status: &'a ClusterStatus,
+    map: RegionMap<'a>,
     membership: MembersBody,
     command: ShellCommand,
 }
@@ -45,9 +52,17 @@ struct CommandFragment {
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
-    let page =
-        MembersPage { cx, membership: cx.get("/v1/members").await?, command: add_command(cx) };
-    Rendered::page(NavSection::Members, "Members", &page).map(Rendered::live)
+    let status = &status::read(cx).await?;
+    let map = RegionMap::new(status);
+    let membership = cx.get("/v1/members").await?;
+    let page = RegionsPage { cx, status, map, membership, command: add_command(cx) };
+    Rendered::page(NavSection::Regions, "Regions", &page).map(Rendered::live)
+}
+
+impl RegionsPage<'_> {
+    fn report(&self, region: &str) -> Option<&RegionReport> {
+        self.status.reports.iter().find(|report| report.name == region)
+    }
 }
 
 /// The command of a form, as it is filled in.
@@ -93,7 +108,7 @@ pub(super) async fn confirm_removal(cx: &Context) -> PageResult {
     }
     let is_silent = agreement.is_silent(region);
     let page = RemoveMemberPage { cx, region, is_silent, command: remove_command(cx)? };
-    Rendered::page(NavSection::Members, format!("Remove {region}"), &page)
+    Rendered::page(NavSection::Regions, format!("Remove {region}"), &page)
 }
 
 pub(super) async fn remove(cx: &Context) -> PageResult {
@@ -115,7 +130,7 @@ pub(super) async fn remove(cx: &Context) -> PageResult {
 pub(super) async fn confirm_promotion(cx: &Context) -> PageResult {
     let MembersBody { agreement, .. } = cx.get("/v1/members").await?;
     let page = PromotionPage { cx, agreement, command: cx.command(&["members", "promote"]) };
-    Rendered::page(NavSection::Members, format!("Promote {}", cx.region()), &page)
+    Rendered::page(NavSection::Regions, format!("Promote {}", cx.region()), &page)
         .map(Rendered::live)
 }
 
@@ -156,7 +171,7 @@ fn progress(transfer: &TransferBody) -> String {
 
 fn role(agreement: &AgreementBody, region: &str) -> &'static str {
     if agreement.leader.as_deref() == Some(region) {
-        "Leader"
+        "Coordinator"
     } else if agreement.voters.iter().any(|name| name == region) {
         "Voter"
     } else {

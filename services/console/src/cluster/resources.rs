@@ -1,4 +1,4 @@
-//! A region's load, and its use of disk and memory, as the Overview shows them.
+//! A region's load, and its use of disk and memory, as the Regions page shows them.
 
 use tombolo_bodies::region::ResourcesBody;
 
@@ -22,7 +22,7 @@ pub(super) trait ResourceFigures {
     fn errors(&self) -> String;
     fn has_errors(&self) -> bool;
     fn cpu(&self) -> String;
-    fn gauges(&self) -> [Gauge; 3];
+    fn gauges(&self) -> [Gauge; 2];
 }
 
 impl ResourceFigures for ResourcesBody {
@@ -42,7 +42,7 @@ impl ResourceFigures for ResourcesBody {
         self.cpu_cores.map_or("–".into(), |cores| format!("{cores:.2} cores"))
     }
 
-    fn gauges(&self) -> [Gauge; 3] {
+    fn gauges(&self) -> [Gauge; 2] {
         let disk = self.disk_total_bytes.zip(self.disk_free_bytes);
         [
             Gauge::new("Memory", self.memory_bytes, self.memory_bytes_max),
@@ -51,7 +51,6 @@ impl ResourceFigures for ResourcesBody {
                 disk.map(|(total, free)| total.saturating_sub(free)),
                 self.disk_total_bytes,
             ),
-            Gauge::new("Journal", Some(self.journal_bytes), Some(self.journal_bytes_max)),
         ]
     }
 }

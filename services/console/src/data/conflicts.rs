@@ -2,6 +2,7 @@
 
 mod action;
 mod combination;
+mod group;
 pub(super) mod pick;
 pub(super) mod review;
 pub(super) mod settle;
@@ -9,6 +10,7 @@ pub(super) mod settle;
 use askama::Template;
 
 use self::action::SettlementKind;
+use self::group::ConflictGroup;
 use super::model::{Conflict, ConflictExt, Labelled, Table, read_counts};
 use super::paging::{self, Paged, Pager, ROWS_MAX, with_filled};
 use super::{Choice, choices, key};
@@ -39,7 +41,7 @@ struct ConflictsPage<'a> {
     tables: Vec<Choice>,
     /// The number of open conflicts, if it is known.
     open: Option<String>,
-    conflicts: Vec<Conflict>,
+    groups: Vec<ConflictGroup>,
     pager: Pager,
 }
 
@@ -88,7 +90,7 @@ pub(super) async fn list(cx: &Context) -> PageResult {
     let view = Rendered::page(
         NavSection::Conflicts,
         "Conflicts",
-        &ConflictsPage { cx, filter, tables, open, conflicts, pager },
+        &ConflictsPage { cx, filter, tables, open, groups: ConflictGroup::all(conflicts), pager },
     )?;
     Ok(view.live_every(refresh))
 }

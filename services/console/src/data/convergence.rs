@@ -1,4 +1,4 @@
-//! The Convergence page: digests, verification on request, and the repairs of past comparisons.
+//! The Compare page: digests, verification on request, and the repairs of past comparisons.
 
 pub(super) mod digests;
 
@@ -97,7 +97,7 @@ pub(super) async fn show(cx: &Context) -> PageResult {
     }
     let overview =
         ConvergencePage { cx, tables, compares_at_once, is_running, page, faults, command };
-    Rendered::page(NavSection::Convergence, "Convergence", &overview).map(Rendered::live)
+    Rendered::page(NavSection::Compare, "Compare", &overview).map(Rendered::live)
 }
 
 /// Verifies with every peer, and answers when that is done.

@@ -1,4 +1,4 @@
-//! The Failover page: the homes of tables, their moves, and the writes that a move strands.
+//! The failover of a table: the moves of its home, and the writes that a move leaves in the old home.
 
 use std::time::Duration;
 
@@ -12,6 +12,7 @@ use tombolo_bodies::tables::TableBody;
 use super::json::Json;
 use super::model::Table;
 use super::paging::{self, Paged, with_filled};
+use super::tables::{self, Listed};
 use super::{Choice, choices, key};
 use crate::backend::AdminCall;
 use crate::command::ShellCommand;
@@ -36,14 +37,6 @@ struct RegionStates {
     links: Vec<LinkBody>,
     /// This region's own impairment.
     own: Option<String>,
-}
-
-#[derive(Template)]
-#[template(path = "data/homes.html")]
-struct HomesPage<'a> {
-    cx: &'a Context,
-    page: Paged<Table>,
-    links: RegionStates,
 }
 
 #[derive(Template)]
@@ -141,16 +134,12 @@ impl Planner<'_> {
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
+    if cx.filled("table").is_none() {
+        return tables::list(cx, Listed::WithHome).await;
+    }
     let RegionBody { impairment, .. } = cx.get("/v1/region").await?;
     let LinksBody { links } = cx.get("/v1/links").await?;
     let links = RegionStates { links, own: impairment };
-    if cx.filled("table").is_none() {
-        let mut tables = Table::all(cx).await?;
-        tables.retain(|table| table.home().is_some());
-        let page = paging::slice(tables, cx.filled("cursor"), "failover")?;
-        return Rendered::page(NavSection::Failover, "Failover", &HomesPage { cx, page, links })
-            .map(Rendered::live);
-    }
     let table = &Table::requested(cx).await?;
     let plan = Move::requested(cx)?;
     let plan = plan.filter(|_| cx.may_move_home(&table.name));
@@ -210,11 +199,8 @@ async fn move_home(cx: &Context) -> PageResult {
         ));
     }
     let call = AdminCall::new("POST", target(&name)).json(&plan.body()).timeout(MOVE_TIMEOUT);
-    let HomeBody { home, epoch, .. } = cx.send(call).await?.json()?;
-    Rendered::done(
-        link("failover", &name, None),
-        format!("The home of {name} is now {home}, in epoch {epoch}."),
-    )
+    let HomeBody { home, .. } = cx.send(call).await?.json()?;
+    Rendered::done(link("failover", &name, None), format!("The home of {name} is now {home}."))
 }
 
 fn target(table: &str) -> String {

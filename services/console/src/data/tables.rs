@@ -22,10 +22,19 @@ use crate::format;
 use crate::notices::SuccessNotice;
 use crate::view::{NavSection, PageResult, Rendered};
 
+/// The tables that the list shows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Listed {
+    All,
+    /// Only these can fail over.
+    WithHome,
+}
+
 #[derive(Template)]
 #[template(path = "data/tables.html")]
 struct TablesPage<'a> {
     cx: &'a Context,
+    is_filtered: bool,
     rows: Vec<(TableCountBody, Vec<IndexStatusBody>, Table)>,
     counted_at: Option<String>,
     pager: Pager,
@@ -51,20 +60,20 @@ struct DropTablePage<'a> {
     command: ShellCommand,
 }
 
-pub(super) async fn list(cx: &Context) -> PageResult {
+pub(super) async fn list(cx: &Context, listed: Listed) -> PageResult {
+    let is_filtered = listed == Listed::WithHome;
+    let section = if is_filtered { NavSection::Failover } else { NavSection::Tables };
+    let mut tables = Table::all(cx).await?;
+    tables.retain(|table| !is_filtered || table.home().is_some());
     let Paged { rows: tables, pager, refresh } =
-        paging::slice(Table::all(cx).await?, cx.filled("cursor"), "tables")?;
+        paging::slice(tables, cx.filled("cursor"), &section.path())?;
     let counts = read_counts(cx).await?;
     let mut rows = Vec::new();
     for table in tables {
         rows.push((count_of(&counts, &table.name), index::all(cx, &table).await?, table));
     }
-    let view = Rendered::page(
-        NavSection::Tables,
-        "Tables",
-        &TablesPage { cx, rows, counted_at: counts.counted_at, pager },
-    )?;
-    Ok(view.live_every(refresh))
+    let page = TablesPage { cx, is_filtered, rows, counted_at: counts.counted_at, pager };
+    Ok(Rendered::page(section, "Tables", &page)?.live_every(refresh))
 }
 
 pub(super) fn command(cx: &Context) -> ShellCommand {

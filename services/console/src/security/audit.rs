@@ -36,5 +36,5 @@ pub(super) async fn show(cx: &Context) -> PageResult {
         pager: Pager::new(&with_filled("audit", &[("region", region)]), cursor, next),
         command: cx.command(&["audit"]),
     };
-    Rendered::page(NavSection::Audit, "Audit log", &page)
+    Rendered::page(NavSection::Audit, "Audit", &page)
 }

@@ -1,9 +1,9 @@
-//! The panel of capacity, its alarms, and the risks of the Overview.
+//! The Storage page, the alarms on capacity, and the risks of the Overview.
 
 use serde_json::{Value, json};
 
 use super::alarms::alarms;
-use super::{Mock, OWN, assert_has, run};
+use super::{Mock, OWN, SINCE, assert_has, run};
 
 fn resource(name: &str, used: u64, level: &str) -> Value {
     json!({
@@ -17,20 +17,24 @@ fn rows(html: &str) -> Vec<&str> {
 }
 
 #[test]
-fn the_panel_begins_with_the_worst_resource_of_any_region() {
+fn the_panel_begins_with_the_worst_resource_and_folds_those_under_half() {
     run(async {
         let mock = Mock::healthy();
-        let calm: Vec<_> = (1..=7).map(|n| resource(&format!("r{n}"), n * 100, "ok")).collect();
+        let calm: Vec<_> = [("r1", 100), ("r2", 2499), ("r3", 2500), ("r4", 3000)]
+            .map(|(name, used)| resource(name, used, "ok"))
+            .into();
         mock.edit(OWN, "capacity", |it| it["resources"] = json!(calm));
         mock.edit("eu-west", "capacity", |it| {
             it["resources"] = json!([resource("r1", 4900, "critical")]);
         });
-        let page = mock.page("/console").await;
+        let page = mock.page("/console/storage").await;
         let (shown, folded) = page.split_once("capacity-others").unwrap();
-        assert_eq!(rows(shown), ["r1", "r7", "r6", "r5", "r4", "r3"]);
+        assert_eq!(rows(shown), ["r1", "r4", "r3"]);
         assert_eq!(rows(folded), ["r2"]);
-        assert_eq!(alarms(&page), ["capacity-r1-eu-west"]);
-        assert_has(&page, &["4,900", "gauge bad", "<small>full in 2 hours", "setting is r1.max"]);
+        assert_has(&page, &[">R1 <", "4,900", "gauge bad", "<small>full in 2 hours"]);
+        let overview = mock.page("/console").await;
+        assert_eq!(alarms(&overview), ["capacity-r1-eu-west"]);
+        assert_has(&overview, &["setting is r1.max"]);
     });
 }
 
@@ -43,10 +47,36 @@ fn a_region_of_an_earlier_release_shows_its_disk() {
             mock.edit(region, "region", |it| {
                 it["resources"] = json!({"disk_free_bytes": 500, "disk_total_bytes": 1000});
             });
-            let page = mock.page("/console").await;
+            let page = mock.page("/console/storage").await;
             assert_eq!(rows(&page), ["disk"]);
-            assert_has(&page, &["No alarms", &format!("the memory of {region} are known")]);
+            assert_has(&page, &[">0 alarms<", &format!("the memory of {region} are known")]);
         }
+    });
+}
+
+#[test]
+fn storage_begins_with_each_region_s_backups() {
+    run(async {
+        let mock = Mock::healthy();
+        mock.edit("eu-west", "settings", |it| {
+            it["settings"][0]["key"] = json!("backup.interval_s");
+            it["settings"][0]["value"] = json!("21600");
+        });
+        mock.edit("eu-west", "region", |it| {
+            it["clock"] = json!("2026-01-02T03:07:15.000Z");
+            it["last_backup_at"] = json!(SINCE);
+            it["backup_placement"] = json!({
+                "version": 0, "is_backed_up": true, "is_scheduled": true, "failed_at": "FAILED",
+            });
+            it["backup_archive"] =
+                json!({"from": "FROM", "until": "UNTIL", "bytes": 1, "is_stalled": true});
+        });
+        let page = mock.page("/console/storage").await;
+        let (backups, _) = page.split_once("id=\"capacity\"").unwrap();
+        let (others, row) = backups.split_once("id=\"backup-eu-west\"").unwrap();
+        assert_has(row, &[SINCE, "every 6 hours", ">FAILED<", ">FROM<", ">UNTIL<", "stalled"]);
+        assert_has(others, &["id=\"backup-us-east\"", ">none<", ">nothing<"]);
+        assert_has(&mock.page("/console").await, &["id=\"newest-backup\">3 min ago<"]);
     });
 }
 

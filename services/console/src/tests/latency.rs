@@ -1,4 +1,4 @@
-//! The routes of the Latency page.
+//! The routes of the Requests page.
 
 use serde_json::json;
 

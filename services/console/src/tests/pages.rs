@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::{Mock, OWN, assert_has, run, text};
 
-const PAGES: [&str; 6] = ["overview", "map", "links", "latency", "members", "settings"];
+const PAGES: [&str; 7] = ["overview", "map", "links", "storage", "latency", "members", "settings"];
 
 #[test]
 fn no_page_waits_for_a_peer_and_viewers_share_one_call() {
@@ -26,9 +26,9 @@ fn no_page_waits_for_a_peer_and_viewers_share_one_call() {
 fn an_old_report_is_not_shown_as_the_present() {
     run(async {
         let mock = Mock::healthy();
-        assert_has(&mock.page("/console/map").await, &["cell-eu-west_us-east"]);
+        assert_has(&mock.page("/console/links").await, &["cell-eu-west_us-east"]);
         tokio::time::sleep(Duration::from_secs(6)).await;
-        assert!(!text(mock.request("/console/map", None).await).contains("cell-eu-west_us-east"));
+        assert!(!text(mock.request("/console/links", None).await).contains("cell-eu-west_us-east"));
     });
 }
 
@@ -81,7 +81,7 @@ fn removal_and_promotion_need_the_typed_name() {
 }
 
 #[test]
-fn the_members_page_shows_the_progress_of_a_state_transfer() {
+fn the_regions_page_shows_the_progress_of_a_state_transfer() {
     run(async {
         let mock = Mock::healthy();
         for (transfer, shown) in [

@@ -10,7 +10,7 @@ use tombolo_replication::access::{Grant, Scope};
 use super::{Mock, OWN, REGIONS, SINCE, assert_has, grant, header, run, text};
 
 /// A cluster with an item, a conflict and alarms, so that pages have all their links.
-fn cluster(grant: &Grant) -> Arc<Mock> {
+pub(super) fn cluster(grant: &Grant) -> Arc<Mock> {
     let mock = Mock::healthy();
     let item =
         json!({"key": "k", "value": 1, "version": "v", "written_at": SINCE, "written_in": OWN});
@@ -101,7 +101,7 @@ fn values(html: &str, attribute: &str) -> Vec<String> {
     values.map(|value| value.replace("&#38;", "&").replace("&amp;", "&")).collect()
 }
 
-/// Follows every link and fragment, checks each offer and call, and returns the navigation.
+/// Follows every link and fragment, checks each offer and call, and returns the tabs of all entries.
 async fn walk(grant: &Grant) -> String {
     let mock = cluster(grant);
     let mut seen = BTreeSet::new();
@@ -129,23 +129,32 @@ async fn walk(grant: &Grant) -> String {
     for call in mock.calls.lock().unwrap().iter() {
         assert!(allows_call(grant, call.method, &call.target), "{grant:?} calls {}", call.target);
     }
-    let page = mock.page("/console/tables").await;
-    let navigation = page.split("<nav").nth(1).unwrap().split("</nav>").next().unwrap();
-    values(navigation, "<a href=\"").join(" ")
+    let mut tabs = Vec::new();
+    for entry in links_of(&mock.page("/console/tables").await, "nav") {
+        let own = links_of(&mock.page(&format!("/console/{entry}")).await, "tabs");
+        tabs.extend(if own.is_empty() { vec![entry] } else { own });
+    }
+    tabs.join(" ")
+}
+
+/// The links of the navigation with this `id`.
+pub(super) fn links_of(page: &str, id: &str) -> Vec<String> {
+    let rest = page.split(&format!("<nav id=\"{id}\"")).nth(1).unwrap_or_default();
+    values(rest.split("</nav>").next().unwrap(), "<a href=\"")
 }
 
 #[test]
 fn each_scope_is_offered_only_what_it_may_do() {
-    const CLUSTER: &str = "overview map links latency event-log tables items conflicts changes \
-                           failover convergence members spaces settings";
+    const CLUSTER: &str = "overview tables items changes conflicts members links storage \
+                           convergence spaces settings event-log latency";
     run(async {
         for scope in Scope::ALL {
             let expected = match scope {
-                Read => "tables items conflicts changes",
+                Read => "tables items changes conflicts",
                 Write => "tables items",
-                Monitor => &CLUSTER.replace(" items conflicts changes", ""),
-                Operate => "map links tables failover convergence members spaces",
-                Administer => &(CLUSTER.replace("changes", "resolvers changes") + " tokens audit"),
+                Monitor => &CLUSTER.replace(" items changes conflicts", ""),
+                Operate => "tables members links convergence spaces",
+                Administer => &(CLUSTER.replace("changes", "changes resolvers") + " audit tokens"),
             };
             assert_eq!(walk(&grant(&[scope])).await, expected);
         }
@@ -170,7 +179,7 @@ fn a_preview_without_the_read_scope_claims_no_count_of_stranded_writes() {
     run(async {
         let target = "/console/failover/stranded?table=accounts&to=eu-west&kind=unplanned";
         let page = cluster(&grant(&[Operate])).page(target).await;
-        assert_has(&page, &["Writes may be stranded", "your token may not read"]);
+        assert_has(&page, &["Writes may be left in the old home", "your token may not read"]);
         assert!(!page.contains("0 writes"));
     });
 }

@@ -53,7 +53,7 @@ fn a_pause_names_the_tables_that_it_would_stop_and_changes_nothing_yet() {
 }
 
 #[test]
-fn the_overview_shows_resources_beside_their_bounds_and_links_only_to_http() {
+fn the_regions_page_shows_resources_beside_their_bounds_and_links_only_to_http() {
     run(async {
         let mock = Mock::healthy();
         mock.console.locate("eu-west", Some("https://eu.example/console"));
@@ -62,7 +62,7 @@ fn the_overview_shows_resources_beside_their_bounds_and_links_only_to_http() {
             it["resources"] =
                 json!({"disk_free_bytes": 40, "disk_total_bytes": 1000, "errors_per_s": 0.2});
         });
-        let page = mock.page("/console").await;
+        let page = mock.page("/console/members").await;
         assert_has(&page, &["960 B", "of 1.0 kB", "gauge bad", "0.2/s", "does not report these"]);
         assert!(
             page.contains("href=\"https://eu.example/console\"") && !page.contains("javascript:")

@@ -29,6 +29,19 @@ fn the_login_stands_alone_and_echoes_no_token() {
 }
 
 #[test]
+fn the_login_remembers_the_requested_page_also_after_a_wrong_token() {
+    let console = &Mock::healthy().console;
+    let action = "login?next=failover%3Ftable%3Dorders";
+    for request in [
+        request("/console/failover?table=orders&token=s3cret", None),
+        request(&format!("/console/{action}"), Some("token=s3cret")),
+    ] {
+        let page = text(console.login(&request, 401, None));
+        assert_has(&page, &[&format!("action=\"{action}\"")]);
+    }
+}
+
+#[test]
 fn only_a_principal_can_sign_out_even_of_a_read_only_console() {
     run(async {
         let mock = Mock::new(ConsoleAccess::ReadOnly);
@@ -46,7 +59,9 @@ fn the_entrance_leads_to_the_first_allowed_page() {
         let mock = Mock::healthy();
         for (scope, target, location) in [
             (Scope::Monitor, "/console/login", "./overview"),
-            (Scope::Operate, "/console/overview", "./map"),
+            (Scope::Operate, "/console/overview", "./tables"),
+            (Scope::Monitor, "/console/login?next=links%3Fat%3Da", "./links?at=a"),
+            (Scope::Monitor, "/console/login?next=//other.example", "./overview"),
             (Scope::Read, "/console", "console/tables"),
         ] {
             mock.sign_in("ada", grant(&[scope]));
@@ -71,10 +86,10 @@ fn principals_share_no_notice_and_no_answer_of_a_peer() {
         let mock = Mock::healthy();
         mock.sign_in("ada", Grant::ALL);
         assert_eq!(mock.request("/console/links/pause", Some("peer=eu-west")).await.status, 303);
-        assert_has(&mock.page("/console/map").await, &["cell-eu-west_us-east"]);
+        assert_has(&mock.page("/console/links").await, &["cell-eu-west_us-east"]);
         for (id, is_shown) in [("bob", false), ("ada", true)] {
             mock.sign_in(id, Grant::ALL);
-            let page = text(mock.request("/console/map?notice=1", None).await);
+            let page = text(mock.request("/console/links?notice=1", None).await);
             assert_eq!(page.contains("You paused"), is_shown);
             assert_eq!(page.contains("cell-eu-west_us-east"), is_shown);
         }

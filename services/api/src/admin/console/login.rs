@@ -3,6 +3,7 @@
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{self, HeaderValue};
+use tombolo_console::page_after_login;
 
 use super::{read_form, text};
 use crate::access::{Access, is_foreign_user};
@@ -37,7 +38,9 @@ pub(super) async fn log_in(
     if !is_foreign_user(&principal, &cx.region) {
         audit.identify(&principal);
     }
-    Ok(redirect(cx, "overview", &access.logins.begin(&principal.id, token, is_https)?))
+    let next = page_after_login(request.uri.query().unwrap_or_default());
+    let page = next.as_deref().unwrap_or("overview");
+    Ok(redirect(cx, page, &access.logins.begin(&principal.id, token, is_https)?))
 }
 
 /// Answers `POST /console/logout`.
@@ -68,14 +71,15 @@ fn is_https(request: &ApiRequest<'_>) -> bool {
         || text(request.headers, &header::ORIGIN).is_some_and(|origin| origin.starts_with("https:"))
 }
 
-fn redirect(cx: &ApiContext, page: &'static str, cookie: &str) -> HttpResponse {
+fn redirect(cx: &ApiContext, page: &str, cookie: &str) -> HttpResponse {
     let mut reply = cx.responses.without_body(StatusCode::SEE_OTHER);
     let headers = reply.headers_mut();
-    headers.insert(header::LOCATION, HeaderValue::from_static(page));
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    // A cookie has only a region's name and hexadecimal digits.
-    if let Ok(cookie) = HeaderValue::try_from(cookie) {
-        headers.insert(header::SET_COOKIE, cookie);
+    // A page is percent-encoded, and a cookie has only a region's name and hexadecimal digits.
+    for (name, value) in [(header::LOCATION, page), (header::SET_COOKIE, cookie)] {
+        if let Ok(value) = HeaderValue::try_from(value) {
+            headers.insert(name, value);
+        }
     }
     reply
 }

@@ -49,6 +49,28 @@ async fn a_session_opens_only_pages_and_ends_with_logout_or_revocation() {
 }
 
 #[actix_rt::test]
+async fn a_login_leads_to_the_requested_page_and_never_out_of_the_console() {
+    let secured = Secured::start().await;
+    let token = secured.issue(json!({"scopes": ["monitor"]})).await.1;
+    let login = browser(&secured).get("/console/failover?table=orders").await;
+    let next = "failover%3Ftable%3Dorders";
+    assert!(login.text().contains(&format!("action=\"login?next={next}\"")), "{}", login.text());
+    let refused_form = browser(&secured).send("POST", "/console/links/resume", "peer=a").await;
+    assert!(refused_form.text().contains("action=\"login\""), "{}", refused_form.text());
+    for (next, location) in [
+        (next, "failover?table=orders"),
+        ("https://other.example", "overview"),
+        ("//other.example", "overview"),
+        ("tables/../../v1/tokens", "overview"),
+    ] {
+        let target = format!("/console/login?next={next}");
+        let reply = browser(&secured).send("POST", &target, &format!("token={token}")).await;
+        assert_eq!((reply.status, reply.header("location")), (303, Some(location)));
+    }
+    secured.stop().await;
+}
+
+#[actix_rt::test]
 async fn another_origin_or_host_cannot_read_with_the_cookie() {
     let secured = Secured::start().await;
     let cookie =

@@ -21,7 +21,7 @@ pub(super) struct SettlementPreview {
 }
 
 impl SettlementKind {
-    const ALL: [Self; 3] = [Self::Restore, Self::Dismiss, Self::Undo];
+    pub(super) const ALL: [Self; 3] = [Self::Restore, Self::Dismiss, Self::Undo];
 
     pub(super) fn requested(cx: &Context) -> Result<Self, Error> {
         let found = Self::ALL.into_iter().find(|action| cx.param("action") == Some(action.name()));

@@ -63,7 +63,7 @@ pub(super) fn strategy(table: &Table) -> String {
             "The home, {home}, orders the writes. A failover can strand those that it has not replicated."
         ),
         StrategyBody::LeaderFollower { home, .. } => format!(
-            "The home, {home}, orders the writes. A failover can void those that too few followers hold."
+            "The home, {home}, orders the writes. A failover can discard those that too few followers hold."
         ),
         StrategyBody::Quorum { n, w, .. } => format!(
             "Every region takes writes, and each waits for {w} of {n} regions. This page reads single copies, not a quorum."

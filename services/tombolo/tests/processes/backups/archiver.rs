@@ -124,7 +124,7 @@ fn a_gap_takes_a_backup_and_raises_the_alert_but_turning_the_archive_on_raises_n
     assert_eq!(last(a, "failure"), None);
     let before = archive(a);
     assert_eq!(before["gap_at"], Value::Null);
-    assert!(a.call_admin("GET", "/console").text().contains("restores <time"));
+    assert!(a.call_admin("GET", "/console/storage").text().contains("any time from <time"));
 
     // A stop archives the last write. A restored region then has another history.
     let folder = newest(a, root);

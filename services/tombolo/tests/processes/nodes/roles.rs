@@ -63,7 +63,7 @@ fn the_report_the_console_and_the_doctor_show_the_nodes() {
         );
         assert_eq!(process.metric("tombolo_holds_lease") > 0.5, holds_lease);
     }
-    assert!(node.call_admin("GET", "/console").text().contains(&format!(">{}<", node.api)));
+    assert!(node.call_admin("GET", "/console/members").text().contains(&format!(">{}<", node.api)));
     assert!(CliRun::at(node, &["doctor"]).out.contains("a has 2 nodes, and a holds its lease"));
     node.stop();
     eventually("the doctor warns", || {

@@ -38,9 +38,9 @@ fn a_grant_holds_only_in_its_spaces() {
     }
     let form = [("Content-Type", "application/x-www-form-urlencoded")];
     let body = format!("token={user}");
-    let login =
-        client(a.admin, &user).send("POST", "/spaces/eu/console/login", &form, body.as_bytes());
-    login.unwrap().expect(303);
+    let target = "/spaces/eu/console/login?next=items%3Ftable%3Dt";
+    let login = client(a.admin, &user).send("POST", target, &form, body.as_bytes()).unwrap();
+    assert_eq!((login.status, login.header("location")), (303, Some("items?table=t")));
     for word in ["patients", "jwt:al"] {
         assert!(eu.call_admin("GET", "/v1/audit").text().contains(word), "{word}");
         assert!(!a.call_admin("GET", "/v1/audit").expect(200).to_string().contains(word), "{word}");

@@ -1,0 +1,1 @@
+//! The pages to which the buttons of an outage lead.
