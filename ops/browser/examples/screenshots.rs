@@ -1,4 +1,4 @@
-//! Saves every page in light and dark at 1,440 px, and in light at 360 px and 2,560 px.
+//! Saves every page in light and dark at 1,440 px and 390 px, and in light at 2,560 px.
 //!
 //! The regions run at their real distances. The last pictures show them after one was killed.
 
@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 use serde_json::json;
-use tombolo_browser::{ConsoleCluster, PAGES, Tab, sample};
+use tombolo_browser::{ConsoleCluster, ENTRIES, Tab, pages, sample};
 use tombolo_harness::throttle;
 
 const HEIGHT: u64 = 800;
@@ -16,10 +16,14 @@ const HEIGHT_MAX: u64 = 2_400;
 fn main() {
     let folder = PathBuf::from(std::env::args_os().nth(1).expect("name a folder"));
     std::fs::create_dir_all(&folder).unwrap();
-    let cluster = ConsoleCluster::start_with("real", None, &[]);
+    let backups =
+        [("TOMBOLO__BACKUP__INTERVAL_S", "3600"), ("TOMBOLO__BACKUP__ARCHIVE_INTERVAL_S", "10")];
+    let cluster = ConsoleCluster::start_with("real", None, &backups);
     let [us, _, ap] = &cluster.regions;
     sample::fill(&cluster);
     us.define_registers("sessions");
+    let strategy = json!({"mode": "leader_follower", "home": us.name, "acks": "sync"});
+    us.define("ledger", &json!({"type": "register", "strategy": strategy}));
     let started = Instant::now();
     // The charts need half a minute of traffic.
     while started.elapsed().as_secs() <= 30 {
@@ -29,7 +33,7 @@ fn main() {
         throttle(Duration::from_millis(25));
     }
     let tab = Tab::new(us);
-    for (name, page) in PAGES.map(|page| (page, page)).into_iter().chain(sample::DETAIL_PAGES) {
+    for (name, page) in pages().map(|page| (page, page)).chain(sample::DETAIL_PAGES) {
         tab.open(page);
         save(&tab, &folder, name);
     }
@@ -42,22 +46,24 @@ fn main() {
 
     cluster.signal(ap, Signal::KILL);
     us.load("sessions", (0..240).map(|nth| (format!("guest-{nth}"), json!("active"))));
-    for page in ["overview", "map", "links"] {
+    tab.open("overview");
+    tab.see("#alarms a[href^='failover?table=ledger']", "");
+    for page in ENTRIES.map(|(_, tabs)| tabs[0]).into_iter().chain(["links", "storage"]) {
         tab.open(page);
-        tab.see("[data-state=down]", "");
         save(&tab, &folder, &format!("outage-{page}"));
     }
-    tab.open("tables");
-    tab.see("[data-if-failing]", "");
-    save(&tab, &folder, "outage-tables");
-    tab.open("event-log");
-    tab.see("[data-kind=alarm]", "Raised");
-    save(&tab, &folder, "outage-event-log");
+    for table in ["orders", "ledger"] {
+        tab.open("overview");
+        tab.follow(&format!("#alarms a[href^='failover?table={table}']"), "");
+        save(&tab, &folder, &format!("outage-move-{table}"));
+    }
 }
 
 fn save(tab: &Tab, folder: &Path, name: &str) {
     tab.wait_loaded();
-    for (scheme, width) in [("light", 2560), ("light", 360), ("dark", 1440), ("light", 1440)] {
+    for (scheme, width) in
+        [("light", 2560), ("light", 390), ("dark", 390), ("dark", 1440), ("light", 1440)]
+    {
         tab.prefer(scheme);
         tab.resize(width, HEIGHT);
         let height = tab.read("html", "scrollHeight").as_u64().unwrap();

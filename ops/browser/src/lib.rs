@@ -17,23 +17,17 @@ pub use tab::{ENTER, TAB, Tab};
 /// A page or a call that does not succeed within this time fails the test.
 const PATIENCE: Duration = Duration::from_secs(45);
 
-/// The pages of the navigation, as paths below `/console/`.
-pub const PAGES: [&str; 17] = [
-    "overview",
-    "map",
-    "links",
-    "latency",
-    "event-log",
-    "tables",
-    "items",
-    "conflicts",
-    "resolvers",
-    "changes",
-    "failover",
-    "convergence",
-    "members",
-    "spaces",
-    "settings",
-    "tokens",
-    "audit",
+/// The entries of the navigation, each with its tabs as paths below `/console/`.
+pub const ENTRIES: [(&str, &[&str]); 6] = [
+    ("Overview", &["overview"]),
+    ("Tables", &["tables", "items", "changes", "resolvers"]),
+    ("Conflicts", &["conflicts"]),
+    ("Regions", &["members", "links", "storage", "convergence", "spaces", "settings"]),
+    ("Activity", &["event-log", "latency", "audit"]),
+    ("Access", &["tokens"]),
 ];
+
+/// The tabs of all entries.
+pub fn pages() -> impl Iterator<Item = &'static str> {
+    ENTRIES.into_iter().flat_map(|(_, tabs)| tabs).copied()
+}

@@ -4,8 +4,10 @@ use serde_json::json;
 
 use crate::ConsoleCluster;
 
-/// The pages below those of the navigation, each with a name for its screenshot.
-pub const DETAIL_PAGES: [(&str, &str); 14] = [
+/// The pages that have no tab, each with a name for its screenshot.
+pub const DETAIL_PAGES: [(&str, &str); 16] = [
+    ("map", "map"),
+    ("failover", "failover"),
     ("links-peer", "links?at=eu-west"),
     ("link-pause", "links/pause?at=eu-west&peer=ap-southeast"),
     ("table-new", "tables/new"),

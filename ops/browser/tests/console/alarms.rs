@@ -26,7 +26,7 @@ fn a_dead_home_is_one_alarm_on_every_page_and_the_forms_follow() {
     assert_eq!(tab.count("#kind-planned"), 0);
     for (page, mark, text) in [
         ("items", "[name=table]", "orders (failing)"),
-        ("failover", "#home-orders .failing", "Failing"),
+        ("failover", "#table-orders .failing", "Failing"),
         ("tables", "#table-orders .failing", "Failing"),
     ] {
         tab.open(page);

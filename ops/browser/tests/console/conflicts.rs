@@ -51,6 +51,30 @@ fn a_conflict_is_previewed_restored_and_undone_and_the_selected_ones_are_dismiss
 }
 
 #[test]
+fn a_group_is_selected_and_settled_without_the_others() {
+    let cluster = ConsoleCluster::start();
+    let us = &cluster.regions[0];
+    for (table, keys) in [("users", &["ann", "bo"][..]), ("carts", &["c1", "c2", "c3"])] {
+        us.define_registers(table);
+        cluster.make_conflicts(table, keys, &json!("Oslo"), &json!("Lisbon"));
+    }
+    let tab = Tab::new(us);
+    tab.open("conflicts");
+    assert_eq!([tab.count(".group"), tab.count(".conflict")], [2, 5]);
+    tab.click("[id^='group:carts:'] [data-check-all]", "");
+    tab.follow("#bulk-dismiss", "");
+    tab.see("h1", "Dismiss 3 conflicts");
+
+    tab.open("conflicts");
+    tab.click("[id^='group:carts:'] [data-check-all]", "");
+    tab.follow(".group button", "Restore 2…");
+    tab.see("h1", "Restore 2 conflicts");
+    tab.follow("#submit", "");
+    cluster.wait_value("users", "bo", &json!("Lisbon"));
+    assert_eq!([tab.count(".group"), tab.count(".conflict")], [1, 3]);
+}
+
+#[test]
 fn fields_are_picked_from_both_sides_unless_the_item_has_changed() {
     let cluster = ConsoleCluster::start();
     let [us, _, ap] = &cluster.regions;

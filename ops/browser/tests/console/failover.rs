@@ -25,7 +25,7 @@ fn a_home_moves_by_plan_and_from_the_alarm_of_its_death() {
         tab.open("failover?table=orders");
         tab.fill("#plan [name=to]", "ap-southeast");
         tab.follow("#preview", "");
-        tab.see("#dry-run", "No write would be stranded");
+        tab.see("#dry-run", "No write would be left behind");
         tab.see("#dry-run .command", "failover orders --to ap-southeast");
     };
     preview();

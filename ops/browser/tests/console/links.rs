@@ -25,10 +25,11 @@ fn a_link_is_cut_on_its_page_and_healed_from_its_alarm() {
     eventually("the peer knows", || ap.client.link("us-east")["state"] == "paused");
     us.put("notes", "cut", &json!(1));
 
-    tab.open("map");
     tab.see("#cell-us-east_ap-southeast[data-state=paused]", "");
+    tab.open("map");
     tab.see("#map .edge.warn", "ap-southeast");
     tab.open("overview");
+    tab.click(&format!("{ALARM} summary"), "");
     tab.see(&format!("{ALARM} .command"), "links resume ap-southeast");
     tab.follow("#resume-ap-southeast", "");
     tab.see("#all-clear", "Every link is up");
@@ -57,7 +58,8 @@ fn an_open_page_shows_a_silent_region_its_return_and_its_death_with_since_when()
         tab.see("#all-clear", "Every link is up");
         let started = Instant::now();
         cluster.signal(ap, signal);
-        tab.see("#region-ap-southeast[data-state=down]", "");
+        tab.see("#regions-up", "2 of 3");
+        tab.click(&format!("{ALARM} details:not([open]) summary"), "");
         tab.see(&format!("{ALARM} .since time"), "");
         println!("a {how} region was shown after {} ms", started.elapsed().as_millis());
     };

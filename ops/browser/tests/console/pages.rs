@@ -1,7 +1,7 @@
 //! Properties of all pages: layout, labels, keyboard, themes and the read-only setting.
 
 use serde_json::json;
-use tombolo_browser::{ConsoleCluster, ENTER, PAGES, TAB, TIMEOUTS, Tab, sample};
+use tombolo_browser::{ConsoleCluster, ENTER, ENTRIES, TAB, TIMEOUTS, Tab, pages, sample};
 use tombolo_harness::eventually;
 
 const UNLABELLED: &str = "
@@ -12,18 +12,17 @@ const UNLABELLED: &str = "
 fn content(page: &str) -> (&str, &str) {
     match page {
         "overview" => ("#open-conflicts", "3"),
-        "map" => ("#cell-eu-west_ap-southeast[data-state=up]", "Round trip"),
         "links" => ("#link-eu-west[data-state=up]", "Pending"),
-        "latency" => ("#latency-eu-west .chart canvas", ""),
+        "storage" => ("#backup-eu-west", "none"),
+        "latency" => ("#routes .chart canvas", ""),
         "event-log" => ("[data-region=eu-west]", "eu-west started"),
         "tables" => ("#table-customers .items", "3"),
         "items" => ("#items", "bruno@example.com"),
         "conflicts" => (".difference", "Taipei"),
         "resolvers" => ("#resolvers", "No functions"),
         "changes" => ("#changes", "Waiting for changes"),
-        "failover" => ("#home-orders", "ap-southeast"),
         "convergence" => ("#digests", "eu-west"),
-        "members" => ("#member-eu-west", "Confirmed"),
+        "members" => ("#region-eu-west[data-state=up]", "cores"),
         "spaces" => ("#tables-of-default", "customers"),
         "settings" => ("#expected", "ap-southeast"),
         "tokens" => ("#tokens-off", "asks for no token"),
@@ -40,6 +39,14 @@ pub(crate) fn assert_readable(tab: &Tab) {
     tab.wait_for("document.documentElement.scrollWidth <= innerWidth");
 }
 
+/// Checks that the matches of `selector` stand side by side, and that none is cut off.
+fn assert_one_row(tab: &Tab, selector: &str) {
+    tab.wait_for(&format!(
+        "[...document.querySelectorAll('{selector}')].map((link) => link.getBoundingClientRect())
+            .every((box, _, [first]) => box.top === first.top && box.left >= 0 && box.right <= innerWidth)"
+    ));
+}
+
 #[test]
 fn every_page_shows_its_data_and_fits_360_px() {
     let cluster = ConsoleCluster::start();
@@ -47,14 +54,25 @@ fn every_page_shows_its_data_and_fits_360_px() {
     let tab = Tab::new(&cluster.regions[0]);
     tab.resize(360, 740);
     tab.open("../console");
-    assert_eq!(tab.count("#nav a"), PAGES.len() as u64);
-    for page in PAGES {
-        tab.follow(&format!("#nav a[href={page}]"), "");
-        tab.see(&format!("#nav a[href={page}][aria-current]"), "");
-        let (selector, text) = content(page);
-        tab.see(selector, text);
-        assert_readable(&tab);
+    assert_eq!(tab.count("#nav a"), 6);
+    for (entry, tabs) in ENTRIES {
+        tab.follow("#nav a", entry);
+        for page in tabs {
+            if tabs.len() > 1 {
+                tab.follow(&format!("#tabs a[href={page}]"), "");
+                tab.see(&format!("#tabs a[href={page}][aria-current]"), "");
+            }
+            tab.see("#nav a[aria-current]", entry);
+            let (selector, text) = content(page);
+            tab.see(selector, text);
+            assert_readable(&tab);
+            assert_one_row(&tab, "#nav a");
+            assert_one_row(&tab, "#tabs a");
+        }
     }
+    tab.open("links");
+    tab.see("#cell-eu-west_ap-southeast[data-state=up]", "Round trip");
+    tab.see("#link-eu-west [data-chart='rtt eu-west'] canvas", "");
     for (_, page) in sample::DETAIL_PAGES {
         tab.open(page);
         assert_readable(&tab);
@@ -105,19 +123,19 @@ fn theme_and_time_zone_can_be_chosen_and_are_remembered() {
         tab.wait_for(&format!(
             "(time => time.textContent.includes(
                 new Date(Date.parse(time.dateTime) + {hours} * 3600e3).toISOString().slice(11, 19)
-            ))(document.querySelector('#region-eu-west time'))"
+            ))(document.querySelector('#link-eu-west time'))"
         ));
     };
     tab.set_time_zone("Asia/Singapore");
     tab.prefer("light");
-    tab.open("overview");
+    tab.open("links");
     wait_hours_ahead(0);
     let light = colour();
     tab.prefer("dark");
     eventually("the page follows the system's theme", || colour() != light);
-    tab.fill("#theme", "light");
-    tab.fill("#zone", "local");
-    tab.open("overview");
+    tab.fill("footer #theme", "light");
+    tab.fill("footer #zone", "local");
+    tab.open("links");
     eventually("the chosen theme wins", || colour() == light);
     wait_hours_ahead(8);
 }
@@ -129,7 +147,7 @@ fn a_read_only_console_offers_no_action_and_refuses_forms() {
     let us = &cluster.regions[0];
     sample::fill(&cluster);
     let tab = Tab::new(us);
-    for page in PAGES.into_iter().chain(sample::DETAIL_PAGES.map(|(_, page)| page)) {
+    for page in pages().chain(sample::DETAIL_PAGES.map(|(_, page)| page)) {
         tab.open(page);
         tab.wait_loaded();
         tab.see("#read-only", "");
@@ -152,7 +170,7 @@ fn a_script_error_and_a_request_to_another_origin_are_noticed() {
     tab.evaluate("setTimeout(() => { throw new Error('planted') })");
     eventually("the error is noticed", || tab.take_faults().concat().contains("planted"));
     tab.evaluate(&format!("location.assign('{}/console/members')", eu.client.admin_url()));
-    tab.see("h1", "Members");
+    tab.see("h1", "Regions");
     assert!(
         tab.finish().contains(&format!("request to {}/console/members", eu.client.admin_url()))
     );

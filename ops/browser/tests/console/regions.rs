@@ -36,12 +36,14 @@ fn links_are_paused_and_resumed_in_another_region_which_audits_the_viewer() {
 
     // Now only ap-southeast connects the two.
     eu.call("POST", "/v1/links/us-east/pause", None);
+    tab.open("members");
+    tab.see("#region-eu-west [data-label=Disk]", "of");
     tab.open("overview");
+    tab.click("#alarms summary", "");
     tab.see(
         "#alarms .command",
         &format!("links resume us-east --admin-url {}", eu.client.admin_url()),
     );
-    tab.see("#resources-eu-west [data-label=Disk]", "of");
     tab.follow("#resume-eu-west", "");
     tab.see("#all-clear", "Every link is up");
     let entry = &eu.get("/v1/audit?region=eu-west&limit=1")["entries"][0];
@@ -64,11 +66,11 @@ fn resources_sizes_and_earlier_events_of_all_regions_are_shown() {
 
     let tab = Tab::new(us);
     tab.resize(360, 740);
-    tab.open("overview");
-    tab.see("#resources-eu-west [data-label=Memory]", "MB");
-    tab.see("#resources-eu-west [data-label=CPU]", "cores");
+    tab.open("members");
+    tab.see("#region-eu-west [data-label=Memory]", "MB");
+    tab.see("#region-eu-west [data-label=CPU]", "cores");
     assert_eq!(
-        tab.read("#resources-eu-west .console", "href"),
+        tab.read("#region-eu-west .console", "href"),
         format!("{}/console", eu.client.admin_url())
     );
     tab.open("tables");

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use tombolo_browser::{ConsoleCluster, ConsoleRegion, PAGES, TIMEOUTS};
+use tombolo_browser::{ConsoleCluster, ConsoleRegion, TIMEOUTS, pages};
 
 const ROWS_MAX: usize = 50;
 
@@ -93,8 +93,8 @@ fn every_page_answers_and_lists_are_paged_to_their_end() {
         "conflicts?state=dismissed".to_owned(),
     ];
     println!("{items} items, {conflicts} conflicts\nmedian ms  worst ms  requests");
-    for page in PAGES.into_iter().chain(searches.iter().map(String::as_str)) {
-        report(page, (0..5).map(|_| fetch(us, page).1).collect());
+    for page in pages().map(String::from).chain(searches) {
+        report(&page, (0..5).map(|_| fetch(us, &page).1).collect());
     }
     walk(us, "conflicts", conflicts);
     walk(us, "items?table=many", items);

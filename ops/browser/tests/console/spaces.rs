@@ -17,9 +17,10 @@ fn an_outsider_shows_where_a_space_lies_and_relays_its_console_or_links_to_a_mem
 
     let tab = Tab::new(us);
     tab.resize(360, 740);
-    tab.open("overview");
+    tab.open("../spaces/eu/console/items?table=customers");
     assert_refused(&tab, "401");
     sign_in(&tab, &token);
+    tab.see("#items", "Berlin");
     tab.open("spaces");
     tab.see("[data-space=eu] [data-label=us-east]", "witness");
     tab.see("[data-space=eu] [data-label=eu-west]", "member");

@@ -25,12 +25,13 @@ fn an_administrator_creates_and_revokes_a_token_that_sees_only_its_own_pages() {
     us.put("notes", "private-key", &json!(1));
 
     let tab = Tab::new(us);
-    tab.open("overview");
+    tab.open("links?at=eu-west");
     sign_in(&tab, "wrong");
     tab.see("#login #error", "token");
     assert_refused(&tab, "401");
     sign_in(&tab, &root);
     tab.see("#principal", "root");
+    tab.see("#regions [aria-current]", "eu-west");
 
     tab.open("links");
     tab.wait_loaded();
@@ -41,14 +42,14 @@ fn an_administrator_creates_and_revokes_a_token_that_sees_only_its_own_pages() {
     tab.open("items?table=notes");
     tab.see("#content", "private-key");
 
-    tab.follow("#nav a", "Tokens");
+    tab.follow("#nav a", "Access");
     tab.follow("#create-token", "");
     tab.fill("#token-form [name=name]", "watcher");
     tab.click("#scope-monitor", "");
     tab.follow("#token-form #submit", "");
     let text = |selector| tab.read(selector, "textContent").as_str().unwrap().to_owned();
     let (monitor, id) = (text("#new-token"), text("#new-token-id"));
-    tab.follow("#nav a", "Tokens");
+    tab.follow("#nav a", "Access");
     tab.see(&format!("#token-{id}"), "watcher");
     assert!(!text("body").contains(&monitor));
 
@@ -61,8 +62,11 @@ fn an_administrator_creates_and_revokes_a_token_that_sees_only_its_own_pages() {
     sign_in(&watcher, &monitor);
     watcher.see("#principal", "watcher");
     watcher.see("#all-clear", "Every link is up");
-    for page in ["items", "conflicts", "tokens", "audit"] {
-        assert_eq!(watcher.count(&format!("#nav a[href={page}]")), 0, "{page}");
+    for entry in ["tables", "event-log"] {
+        watcher.open(entry);
+        for page in ["items", "conflicts", "tokens", "audit"] {
+            assert_eq!(watcher.count(&format!("nav a[href={page}]")), 0, "{page}");
+        }
     }
     for (page, refusal) in
         [("items?table=notes", "may not read"), ("tokens", "forbidden"), ("audit", "forbidden")]
@@ -73,7 +77,7 @@ fn an_administrator_creates_and_revokes_a_token_that_sees_only_its_own_pages() {
     }
     assert_refused(&watcher, "403");
 
-    watcher.open("overview");
+    watcher.open("links?at=us-east");
     watcher.wait_loaded();
     tab.follow(&format!("#revoke-{id}"), "");
     tab.fill("#confirm", "watcher");
@@ -81,12 +85,13 @@ fn an_administrator_creates_and_revokes_a_token_that_sees_only_its_own_pages() {
     tab.see("#notice", "watcher was revoked");
     assert_eq!(tab.count(&format!("#token-{id}")), 0);
     // The revocation ends the session of the open page.
-    watcher.see("#login", "");
+    watcher.see("#login[action='login?next=links%3Fat%3Dus-east']", "");
     for fault in watcher.finish() {
         assert!(fault.contains("status of 401"), "{fault}");
     }
 
-    tab.follow("#nav a", "Audit");
+    tab.follow("#nav a", "Activity");
+    tab.follow("#tabs a", "Audit");
     tab.see("#audit tr", &format!("name=watcher scopes=monitor id={id}"));
     tab.see("#audit tr", &format!("/v1/tokens/{id} name=watcher"));
 
