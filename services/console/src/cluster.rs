@@ -7,10 +7,11 @@ mod links;
 mod map;
 mod members;
 mod overview;
+pub(crate) mod remedies;
 mod resources;
 mod settings;
 mod spaces;
-mod status;
+pub(crate) mod status;
 mod storage;
 mod tone;
 

@@ -195,8 +195,9 @@ impl Console {
         let base = &url::base(&request.path);
         let alarms = AlarmBadge::read(cx).await;
         let spaces = cx.space_names().await;
-        let layout =
-            Layout { spaces, cx, page, alarms, base, events, notice, version: assets::version() };
+        let remedy = cluster::remedies::followed(cx).await;
+        let version = assets::version();
+        let layout = Layout { cx, page, base, events, notice, alarms, remedy, spaces, version };
         ConsoleResponse::document(page.status.unwrap_or(200), &layout)
     }
 }

@@ -2,6 +2,7 @@
 
 use askama::Template;
 use tombolo_bodies::spaces::DEFAULT_SPACE;
+use tombolo_findings::Remedy;
 
 use crate::cluster::alarms::AlarmBadge;
 use crate::context::Context;
@@ -21,6 +22,8 @@ pub(crate) struct Layout<'a> {
     pub(crate) events: String,
     pub(crate) notice: Option<SuccessNotice>,
     pub(crate) alarms: Option<AlarmBadge>,
+    /// The remedy whose button has led here.
+    pub(crate) remedy: Option<Remedy>,
     /// The spaces to which the viewer can switch.
     pub(crate) spaces: Vec<String>,
     /// The fingerprint of the embedded files.

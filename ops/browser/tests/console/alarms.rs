@@ -1,7 +1,47 @@
 //! The pages and forms while a region is away.
 
 use rustix::process::Signal;
+use serde_json::json;
 use tombolo_browser::{ConsoleCluster, Tab};
+
+use crate::pages::assert_readable;
+
+#[test]
+fn an_outage_fits_the_first_screen_of_a_phone_and_its_button_ends_it() {
+    let cluster = ConsoleCluster::start();
+    let [us, _, ap] = &cluster.regions;
+    us.define_registers("notes");
+    us.define_with_home("orders", &ap.name);
+    let strategy = json!({"mode": "leader_follower", "home": us.name, "acks": "sync"});
+    us.define("ledger", &json!({"type": "register", "strategy": strategy}));
+    cluster.wait_level();
+    let tab = Tab::new(us);
+    // A phone of 390 by 844 px shows this much between its browser's bars.
+    tab.resize(390, 740);
+    tab.open("overview");
+    cluster.signal(ap, Signal::KILL);
+    us.client.wait_leader(&[&ap.name]);
+    tab.see(".effect .button", "Move orders to us-east");
+    tab.see(".effect .button", "Stop waiting for ap-southeast");
+    tab.see("#tables-failing", "2 of 3");
+    assert_eq!([tab.count(".alarm"), tab.count("#tiles .stat")], [1, 4]);
+    let place = |selector| format!("document.querySelector('{selector}').getBoundingClientRect()");
+    tab.wait_for(&format!("scrollY === 0 && {}.bottom < 370", place(".alarm .button")));
+    tab.wait_for(&format!("{}.bottom <= innerHeight", place("#tiles")));
+    assert_readable(&tab);
+    tab.resize(1440, 800);
+    tab.wait_for(&format!("{}.top === {}.top", place("#atlas"), place("#alarms")));
+
+    tab.follow(".effect .button", "Stop waiting");
+    tab.see("h1", "Stop waiting for ap-southeast");
+    tab.see("#cost", "only 2 copies");
+    assert_eq!(tab.evaluate("document.querySelector('#kinds').checkVisibility()"), false);
+    tab.fill("#confirm", "ledger");
+    tab.follow("#submit", "Stop waiting for ap-southeast");
+    tab.see("#notice", "no longer wait for ap-southeast");
+    tab.see("#deposed", "Not waiting for ap-southeast");
+    us.put("ledger", "after", &json!(1));
+}
 
 #[test]
 fn a_dead_home_is_one_alarm_on_every_page_and_the_forms_follow() {

@@ -48,6 +48,7 @@ fn a_home_moves_by_plan_and_from_the_alarm_of_its_death() {
     tab.open("overview");
     tab.follow("#alarm-link-ap-southeast a[href^='failover?']", "");
     tab.see("#dry-run", "unplanned move from ap-southeast to us-east");
+    tab.see("#gap", "ap-southeast may hold further writes");
     tab.fill("#confirm", "orders");
     tab.follow("#submit", "");
     tab.see("#home", "us-east");

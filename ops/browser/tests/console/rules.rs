@@ -98,8 +98,10 @@ fn a_function_is_corrected_rehearsed_installed_and_raises_an_alarm() {
     tab.see("#function-state .version", "2");
     assert_eq!(us.value("orders", key), json!(null));
     tab.open("overview");
+    tab.click("#alarm-resolver-state summary", "");
     tab.see("#alarm-resolver-state .why", "no rule");
     assert_readable(&tab);
-    tab.follow("#alarm-resolver-state a", "Edit state");
+    tab.follow("#alarm-resolver-state a", "Correct state");
+    tab.see("#followed", "applies to every table");
     tab.see("#installed", "Version 2");
 }

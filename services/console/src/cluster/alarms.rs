@@ -1,4 +1,4 @@
-//! The alarms of the cluster, and the pages to which their remedies lead.
+//! The alarms of the cluster, and their number on every page.
 //!
 //! [`tombolo_findings`] derives them from the present status on every rendering. Nothing is stored.
 
@@ -7,21 +7,13 @@ use serde_json::{Map, Value, json};
 use tombolo_bodies::cluster::ClusterBody;
 use tombolo_bodies::spaces::SpaceBody;
 use tombolo_bodies::tables::{TableBody, TablesBody};
-use tombolo_findings::{ClusterStatus, ExaminedSpace, Finding, Remedy, RemedyAction, Survey};
+use tombolo_findings::{ClusterStatus, ExaminedSpace, Finding, Survey};
 
 use super::status;
 use crate::cluster::tone::Tone;
 use crate::context::Context;
-use crate::data::key;
 use crate::error::Error;
 use crate::format;
-use crate::url::with_query;
-
-/// A link to a page that asks for confirmation.
-pub(super) struct RemedyLink {
-    pub(super) label: String,
-    pub(super) href: String,
-}
 
 /// Reads one alarm for each cause, critical ones first. It waits for no peer.
 pub(super) async fn read(cx: &Context) -> Result<Vec<Finding>, Error> {
@@ -67,45 +59,6 @@ async fn tables(cx: &Context) -> Result<Vec<TableBody>, Error> {
         Err(error) if error.code() == Some("catching_up") => Ok(Vec::new()),
         answer => Ok(answer?.tables),
     }
-}
-
-/// The page for `remedy`, if it has one and the viewer may take it.
-pub(super) fn review(cx: &Context, remedy: &Remedy) -> Option<RemedyLink> {
-    let link = |label: String, href: String| RemedyLink { label, href };
-    let space = remedy.command.space();
-    if space != cx.space() && !matches!(remedy.action, RemedyAction::AddWitness) {
-        return Some(link(format!("Open the space {space}"), cx.space_console(space) + "overview"));
-    }
-    let review = match &remedy.action {
-        RemedyAction::FailOver { table, to, kind } if cx.may_move_home(table) => link(
-            format!("Fail over {table}…"),
-            with_query("failover", &[("table", table), ("to", to), ("kind", kind)]),
-        ),
-        RemedyAction::FailOverAll if cx.may_operate() => {
-            link("Fail over…".into(), "failover".into())
-        }
-        RemedyAction::Promote if cx.may_operate() => {
-            link(format!("Promote {}…", cx.region()), "members/promote".into())
-        }
-        RemedyAction::Remove { member } if cx.may_administer_all_spaces() => {
-            link(format!("Remove {member}…"), with_query("members/remove", &[("region", member)]))
-        }
-        RemedyAction::Alter { table } if cx.may_alter(table) => {
-            link(format!("Change {table}…"), with_query("tables/edit", &[("table", table)]))
-        }
-        RemedyAction::Increment { table, key } if cx.may_read(table, key) => {
-            link("Open the counter".into(), key::link(table, key))
-        }
-        RemedyAction::Correct { table, key } if cx.may_read(table, key) => {
-            link("Open the item".into(), key::link(table, key))
-        }
-        RemedyAction::Install { function, table } if cx.may_administer_cluster() => link(
-            format!("Edit {function}…"),
-            with_query("resolvers/edit", &[("name", function), ("table", table)]),
-        ),
-        _ => return None,
-    };
-    cx.is_writable().then_some(review)
 }
 
 /// The number of alarms, which every page shows. It also tells the page's script which tables to mark as failing.

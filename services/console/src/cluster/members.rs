@@ -5,7 +5,7 @@ use serde_json::json;
 use tombolo_bodies::members::{
     AgreementBody, MemberBody, MembersBody, PromotionBody, TransferBody,
 };
-use tombolo_findings::{ClusterStatus, LinkFigures, RegionReport};
+use tombolo_findings::{ClusterStatus, LinkFigures, RegionReport, RegionState};
 
 use super::map::RegionMap;
 use super::resources::ResourceFigures;
@@ -62,6 +62,10 @@ pub(super) async fn show(cx: &Context) -> PageResult {
 impl RegionsPage<'_> {
     fn report(&self, region: &str) -> Option<&RegionReport> {
         self.status.reports.iter().find(|report| report.name == region)
+    }
+
+    fn state(&self, region: &str) -> Option<RegionState> {
+        Some(RegionState::of(self.status, self.report(region)?))
     }
 }
 

@@ -1,13 +1,18 @@
-//! The Overview: the alarms, four figures, the map and the risks.
+//! The Overview: the verdict, the alarms, four figures, the map and the risks.
+//!
+//! It shows what `tombolo status` prints, and an outage fits the first screen of a phone. The rest is folded away.
 
 use askama::Template;
 use tombolo_bodies::links::LinkState;
 use tombolo_bodies::tables::CountsBody;
-use tombolo_findings::{ClusterStatus, Finding, RemedyAction, Survey};
+use tombolo_findings::{
+    AlarmSummary, ClusterStatus, Finding, Health, ImpactLevel, RemedyAction, Severity, Survey,
+    Verdict,
+};
 
 use super::map::RegionMap;
 use super::tone::Tone;
-use super::{alarms, status};
+use super::{alarms, remedies, status};
 use crate::context::Context;
 use crate::format;
 use crate::view::{NavSection, PageResult, Rendered};
@@ -20,29 +25,41 @@ const RISKS_LISTED: usize = 20;
 struct OverviewPage<'a> {
     cx: &'a Context,
     status: &'a ClusterStatus,
-    map: RegionMap<'a>,
+    verdict: Verdict,
     alarms: Vec<Finding>,
-    risks: Vec<Finding>,
-    notices: Vec<Finding>,
     /// The spaces of which only the copies' states are known.
     unexamined: Vec<String>,
     counts: CountsBody,
+    map: RegionMap<'a>,
+    lists: [FoldedList; 2],
+}
+
+/// The risks or the notices.
+struct FoldedList {
+    noun: &'static str,
+    /// The words that follow their number.
+    meaning: &'static str,
+    findings: Vec<Finding>,
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
     let (mut status, tables) = alarms::reports(cx).await?;
     status::add_settings(cx, &mut status).await?;
+    let status = &status;
     let counts = cx.get("/v1/counts").await?;
-    let others = alarms::other_spaces(cx, &status);
-    let Survey { alarms, risks } = Survey::new(&status, &tables, &others);
+    let others = alarms::other_spaces(cx, status);
+    let Survey { alarms, risks } = Survey::new(status, &tables, &others);
     let alarms = tombolo_findings::by_cause(alarms);
-    let (notices, risks) =
-        risks.into_iter().partition(|it| it.severity == tombolo_findings::Severity::Notice);
+    let verdict = Verdict::new(status, &tables, &others, &alarms);
+    let (notices, risks) = risks.into_iter().partition(|it| it.severity == Severity::Notice);
+    let lists = [
+        FoldedList { noun: "risk", meaning: "that would hurt in an outage", findings: risks },
+        FoldedList { noun: "notice", meaning: "on tables away from home", findings: notices },
+    ];
     let names = status.other_spaces().map(|space| space.name.clone());
     let unexamined = names.filter(|name| others.iter().all(|other| other.name != *name)).collect();
-    let status = &status;
     let map = RegionMap::new(status);
-    let page = OverviewPage { cx, status, map, alarms, risks, notices, unexamined, counts };
+    let page = OverviewPage { cx, status, verdict, alarms, unexamined, counts, map, lists };
     Rendered::page(NavSection::Overview, "Overview", &page).map(Rendered::live)
 }
 
@@ -51,24 +68,10 @@ impl OverviewPage<'_> {
         self.status.links().all(|(_, link)| link.state() == LinkState::Up)
     }
 
-    fn counted_risks(&self) -> String {
-        format::counted(self.risks.len() as u64, "risk")
-    }
-
-    fn listed_risks(&self) -> &[Finding] {
-        self.risks.get(..RISKS_LISTED).unwrap_or(&self.risks)
-    }
-
-    fn counted_notices(&self) -> String {
-        format::counted(self.notices.len() as u64, "notice")
-    }
-
-    fn listed_notices(&self) -> &[Finding] {
-        self.notices.get(..RISKS_LISTED).unwrap_or(&self.notices)
-    }
-
-    fn reachable(&self) -> usize {
-        self.status.reports.iter().filter(|report| self.status.reaches(&report.name)).count()
+    /// The time since `alarm` began, by this region's clock.
+    fn lasted(&self, alarm: &Finding) -> Option<String> {
+        let time = self.status.reports.first()?.current()?.age(alarm.since.as_deref()?)?;
+        Some(format::duration_ms(time.as_secs().max(1) * 1000))
     }
 
     /// `None` until every table is counted.
@@ -76,10 +79,12 @@ impl OverviewPage<'_> {
         self.counts.tables.iter().map(|it| it.open_conflicts).sum::<Option<_>>().map(format::count)
     }
 
-    fn conflicted_tables(&self) -> String {
-        match self.counts.tables.iter().filter(|it| it.open_conflicts > Some(0)).count() {
-            0 => "in all tables".to_owned(),
-            tables => format!("in {}", format::counted(tables as u64, "table")),
+    /// A region without a report may be the one that takes the backups.
+    fn newest_backup(&self) -> String {
+        match self.status.current().filter_map(|(_, region)| region.backup_age()).min() {
+            Some(age) => format!("{} ago", format::period(age)),
+            None if self.unreported().is_empty() => "none".to_owned(),
+            None => "none known".to_owned(),
         }
     }
 
@@ -87,5 +92,11 @@ impl OverviewPage<'_> {
     fn unreported(&self) -> String {
         let missing = self.status.reports.iter().filter(|report| report.missing.is_some());
         format::list(&missing.map(|report| report.name.clone()).collect::<Vec<_>>())
+    }
+}
+
+impl FoldedList {
+    fn counted(&self) -> String {
+        format::counted(self.findings.len() as u64, self.noun)
     }
 }

@@ -16,7 +16,7 @@ use crate::peer_cache::Cached;
 const STALE_AFTER: Duration = Duration::from_secs(5);
 
 /// Reads the regions and their links. The peers are in the order of the membership.
-pub(super) async fn read(cx: &Context) -> Result<ClusterStatus, Error> {
+pub(crate) async fn read(cx: &Context) -> Result<ClusterStatus, Error> {
     let own = cx.region().to_owned();
     let region: RegionBody = cx.get("/v1/region").await?;
     let LinksBody { mut links } = cx.get("/v1/links").await?;

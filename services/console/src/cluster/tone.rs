@@ -2,7 +2,7 @@
 
 use tombolo_bodies::capacity::CapacityLevel;
 use tombolo_bodies::links::LinkState;
-use tombolo_findings::{ImpactLevel, Severity};
+use tombolo_findings::{Health, ImpactLevel, RegionState, Severity};
 
 /// A state that has a colour.
 pub(super) trait Tone {
@@ -16,6 +16,26 @@ impl Tone for LinkState {
             Self::Up => "ok",
             Self::Lagging | Self::Paused => "warn",
             Self::NeedsSnapshot | Self::Down => "bad",
+        }
+    }
+}
+
+impl Tone for RegionState {
+    fn tone(&self) -> &'static str {
+        match self {
+            Self::Up => "ok",
+            Self::Lagging(_) | Self::Paused | Self::CatchingUp => "warn",
+            Self::LinkDown(_) | Self::Down(_) => "bad",
+        }
+    }
+}
+
+impl Tone for Health {
+    fn tone(&self) -> &'static str {
+        match self {
+            Self::Failing => "bad",
+            Self::Degraded => "warn",
+            Self::Healthy => "ok",
         }
     }
 }

@@ -8,6 +8,7 @@ use tombolo_bodies::homes::{HomeBody, StrandedWriteBody};
 use tombolo_bodies::links::{LinkBody, LinksBody};
 use tombolo_bodies::region::RegionBody;
 use tombolo_bodies::tables::TableBody;
+use tombolo_findings::Remedy;
 
 use super::json::Json;
 use super::model::Table;
@@ -15,6 +16,7 @@ use super::paging::{self, Paged, with_filled};
 use super::tables::{self, Listed};
 use super::{Choice, choices, key};
 use crate::backend::AdminCall;
+use crate::cluster::status;
 use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::error::Error;
@@ -29,7 +31,7 @@ const MOVE_TIMEOUT: Duration = Duration::from_secs(90);
 struct Move<'a> {
     to: &'a str,
     /// `planned`, `unplanned` or `forced`.
-    kind: &'a str,
+    kind: &'static str,
 }
 
 /// What this region knows of the health of all regions.
@@ -47,7 +49,8 @@ struct Planner<'a> {
     links: RegionStates,
     regions: Vec<Choice>,
     kind: &'a str,
-    is_preview: bool,
+    /// The move, if the page previews one.
+    remedy: Option<Remedy>,
     /// The URL of the stranded writes or the preview.
     report: String,
 }
@@ -59,6 +62,8 @@ struct Stranded<'a> {
     table: &'a str,
     /// The move, if this is its preview.
     plan: Option<Move<'a>>,
+    /// The label of that move.
+    label: String,
     report: HomeBody,
     links: RegionStates,
     total: String,
@@ -67,12 +72,17 @@ struct Stranded<'a> {
 
 impl<'a> Move<'a> {
     fn requested(cx: &'a Context) -> Result<Option<Self>, Error> {
-        match cx.filled("kind").unwrap_or("planned") {
-            kind @ ("planned" | "unplanned" | "forced") => {
-                Ok(cx.filled("to").map(|to| Self { to, kind }))
-            }
-            _ => Err(Error::Input("The kind must be planned, unplanned or forced.".to_owned())),
-        }
+        let asked = cx.filled("kind").unwrap_or("planned");
+        let kind = ["planned", "unplanned", "forced"].into_iter().find(|kind| *kind == asked);
+        let kind = kind.ok_or_else(|| {
+            Error::Input("The kind must be planned, unplanned or forced.".to_owned())
+        })?;
+        Ok(cx.filled("to").map(|to| Self { to, kind }))
+    }
+
+    /// The move with the label and the cost that an alarm gives it.
+    async fn remedy(self, cx: &Context, table: &TableBody) -> Result<Remedy, Error> {
+        Ok(Remedy::fail_over(&status::read(cx).await?, table, self.to, self.kind))
     }
 
     fn is_planned(&self) -> bool {
@@ -133,6 +143,17 @@ impl Planner<'_> {
     }
 }
 
+impl Stranded<'_> {
+    /// The reason why the list may be incomplete, as a sentence.
+    fn gap(&self) -> Option<String> {
+        let note = self.report.note.as_deref()?;
+        Some(match note.strip_suffix(" is unreachable, so its unreplicated writes are unknown") {
+            Some(region) => format!("{region} may hold further writes."),
+            None => format!("There may be further writes: {note}."),
+        })
+    }
+}
+
 pub(super) async fn show(cx: &Context) -> PageResult {
     if cx.filled("table").is_none() {
         return tables::list(cx, Listed::WithHome).await;
@@ -155,8 +176,13 @@ pub(super) async fn show(cx: &Context) -> PageResult {
     let kind = plan.map_or(links.kinds(home)[0], |plan| plan.kind);
     let cursor = cx.param("cursor").unwrap_or_default();
     let report = with_filled(&link("failover/stranded", &table.name, plan), &[("cursor", cursor)]);
-    let title = format!("Failover of {}", table.name);
-    let planner = Planner { cx, table, links, regions, kind, is_preview: plan.is_some(), report };
+    let remedy = match plan {
+        Some(plan) => Some(plan.remedy(cx, table).await?),
+        None => None,
+    };
+    let title = remedy.as_ref().map(|remedy| remedy.label.clone());
+    let title = title.unwrap_or_else(|| format!("Failover of {}", table.name));
+    let planner = Planner { cx, table, links, regions, kind, remedy, report };
     Rendered::page(NavSection::Failover, title, &planner).map(Rendered::live)
 }
 
@@ -178,7 +204,11 @@ pub(super) async fn stranded(cx: &Context) -> PageResult {
     let page = paging::slice(writes, cx.filled("cursor"), &link("failover", table, plan))?;
     let LinksBody { links } = cx.get("/v1/links").await?;
     let links = RegionStates { links, own: None };
-    Rendered::fragment(&Stranded { cx, table, plan, report, links, total, page })
+    let label = match plan {
+        Some(plan) => plan.remedy(cx, &Table::requested(cx).await?.body).await?.label,
+        None => String::new(),
+    };
+    Rendered::fragment(&Stranded { cx, table, plan, label, report, links, total, page })
 }
 
 pub(super) async fn run(cx: &Context) -> PageResult {
@@ -189,18 +219,24 @@ pub(super) async fn run(cx: &Context) -> PageResult {
 }
 
 async fn move_home(cx: &Context) -> PageResult {
-    let TableBody { name, epoch, .. } = Table::requested(cx).await?.body;
+    let table = Table::requested(cx).await?;
+    let TableBody { name, epoch, .. } = &table.body;
     let plan =
         Move::requested(cx)?.ok_or_else(|| Error::Input("Choose the new home.".to_owned()))?;
-    cx.confirmed(&name)?;
+    cx.confirmed(name)?;
     if cx.required("epoch")? != epoch.unwrap_or_default().to_string() {
         return Err(Error::Input(
             "The home has moved since the preview. Nothing was changed.".to_owned(),
         ));
     }
-    let call = AdminCall::new("POST", target(&name)).json(&plan.body()).timeout(MOVE_TIMEOUT);
-    let HomeBody { home, .. } = cx.send(call).await?.json()?;
-    Rendered::done(link("failover", &name, None), format!("The home of {name} is now {home}."))
+    let call = AdminCall::new("POST", target(name)).json(&plan.body()).timeout(MOVE_TIMEOUT);
+    let HomeBody { home, deposed, .. } = cx.send(call).await?.json()?;
+    let notice = if table.home() == Some(&home) && !deposed.is_empty() {
+        format!("Writes to {name} no longer wait for {}.", format::list(&deposed))
+    } else {
+        format!("The home of {name} is now {home}.")
+    };
+    Rendered::done(link("failover", name, None), notice)
 }
 
 fn target(table: &str) -> String {

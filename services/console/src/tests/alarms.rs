@@ -12,7 +12,16 @@ pub(super) fn alarms(page: &str) -> Vec<&str> {
 fn a_healthy_cluster_has_no_alarm() {
     run(async {
         let page = Mock::healthy().page("/console").await;
-        assert_has(&page, &["Every link is up", "3 of 3", "id=\"open-conflicts\">5<"]);
+        assert_has(
+            &page,
+            &[
+                "Healthy: 3 of 3 regions are up, and all 2 tables work.",
+                "Every link is up",
+                "id=\"tables-failing\">0 of 2<",
+                "id=\"open-conflicts\">5<",
+                "id=\"newest-backup\">none<",
+            ],
+        );
     });
 }
 
@@ -165,7 +174,7 @@ fn promotion_is_offered_only_without_a_majority() {
 fn unprotected_listeners_and_expiring_certificates_raise_alarms() {
     run(async {
         for (days, expected, words) in [
-            (60, &["unprotected-us-east"][..], "without protection: api and admin<"),
+            (60, &["unprotected-us-east"][..], "without protection: api and admin.<"),
             (59, &["unprotected-us-east", "certificate-eu-west"], "expires in 59 days"),
             (-1, &["certificate-eu-west", "unprotected-us-east"], "eu-west has expired"),
         ] {

@@ -76,7 +76,7 @@ fn storage_begins_with_each_region_s_backups() {
         let (others, row) = backups.split_once("id=\"backup-eu-west\"").unwrap();
         assert_has(row, &[SINCE, "every 6 hours", ">FAILED<", ">FROM<", ">UNTIL<", "stalled"]);
         assert_has(others, &["id=\"backup-us-east\"", ">none<", ">nothing<"]);
-        assert_has(&mock.page("/console").await, &["id=\"newest-backup\">3 min ago<"]);
+        assert_has(&mock.page("/console").await, &["id=\"newest-backup\">3 minutes ago<"]);
     });
 }
 

@@ -30,7 +30,7 @@ fn a_lost_or_paused_region_explains_the_election_and_the_missing_copies() {
             mock.edit(OWN, "tables", |it| it["tables"][0]["deposed"] = json!([EU]));
             let page = mock.page("/console").await;
             assert_eq!(alarms(&page), ["link-eu-west"]);
-            assert_has(&page, &[">1 alarm<", "no Raft leader", "fewer copies"]);
+            assert_has(&page, &[">1 alarm<", "electing a coordinator", "fewer copies"]);
         }
     });
 }

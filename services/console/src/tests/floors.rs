@@ -69,7 +69,7 @@ fn the_deficits_of_all_regions_are_one_alarm_with_cause_and_remedy() {
         let link = "key=%3Cmarquee%3E";
         assert_has(
             &page,
-            &["4 bounded counters are below", "in users lacks 2<", link, "tombolo patch users"],
+            &["4 bounded counters are below", "in users lacks 2.<", link, "tombolo patch users"],
         );
         assert!(!page.contains("<marquee"), "{page}");
     });

@@ -84,6 +84,8 @@ fn a_read_only_console_refuses_every_form_and_still_shows_commands() {
 fn a_stream_sends_changes_beats_and_faults() {
     run(async {
         let mock = Mock::healthy();
+        // The page shows the peers' reports, which arrive after its first rendering.
+        mock.page("/console/links").await;
         let mut events = events(&mock).await;
         assert_has(&events.next().await.unwrap(), &["event: page"]);
         assert_has(&events.next().await.unwrap(), &["event: beat"]);
