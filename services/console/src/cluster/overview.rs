@@ -71,7 +71,7 @@ impl OverviewPage<'_> {
     /// The time since `alarm` began, by this region's clock.
     fn lasted(&self, alarm: &Finding) -> Option<String> {
         let time = self.status.reports.first()?.current()?.age(alarm.since.as_deref()?)?;
-        Some(format::duration_ms(time.as_secs().max(1) * 1000))
+        Some(format::duration_ms(time.as_millis().try_into().ok()?))
     }
 
     /// `None` until every table is counted.
