@@ -18,7 +18,7 @@ mod tone;
 use tombolo_findings::Finding;
 
 use self::links::LinkOperation;
-use crate::console::AlarmSummary;
+use crate::console::AlarmHeading;
 use crate::context::{Context, Method};
 use crate::error::Error;
 use crate::view::PageResult;
@@ -50,11 +50,11 @@ pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<Pa
     })
 }
 
-pub(crate) async fn alarm_summaries(cx: &Context) -> Result<Vec<AlarmSummary>, Error> {
-    let summary = |alarm: Finding| AlarmSummary {
+pub(crate) async fn alarm_headings(cx: &Context) -> Result<Vec<AlarmHeading>, Error> {
+    let heading = |alarm: Finding| AlarmHeading {
         is_critical: alarm.is_error(),
         id: alarm.id,
         title: alarm.title,
     };
-    Ok(alarms::read_own(cx).await?.into_iter().map(summary).collect())
+    Ok(alarms::read_own(cx).await?.into_iter().map(heading).collect())
 }

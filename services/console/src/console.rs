@@ -33,7 +33,7 @@ pub enum ConsoleAccess {
 
 /// An alarm without its explanation.
 #[derive(Debug)]
-pub struct AlarmSummary {
+pub struct AlarmHeading {
     /// Stable while the fault lasts.
     pub id: String,
     /// The fault in a few words.
@@ -83,14 +83,14 @@ impl Console {
     pub fn alarms(
         region: String,
         backend: Arc<dyn Backend>,
-    ) -> LocalBoxFuture<'static, Result<Vec<AlarmSummary>, String>> {
+    ) -> LocalBoxFuture<'static, Result<Vec<AlarmHeading>, String>> {
         let cx = Context::new(
             Self::new(region, ConsoleAccess::ReadOnly),
             backend,
             &ConsoleRequest::default(),
         );
         Box::pin(
-            async move { cluster::alarm_summaries(&cx).await.map_err(|error| error.to_string()) },
+            async move { cluster::alarm_headings(&cx).await.map_err(|error| error.to_string()) },
         )
     }
 

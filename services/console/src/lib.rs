@@ -34,7 +34,7 @@ mod view;
 use tombolo_findings::{command, format};
 
 pub use backend::{AdminCall, AdminReply, Backend};
-pub use console::{AlarmSummary, Console, ConsoleAccess};
+pub use console::{AlarmHeading, Console, ConsoleAccess};
 pub use data::difference::{FieldDifference, ValueDifference};
 pub use data::rehearsal::{RehearsedItem, RehearsedItemExt};
 pub use events::ENDED_EVENT;

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use tombolo_causality::CollectFew as _;
-use tombolo_console::AlarmSummary;
+use tombolo_console::AlarmHeading;
 
 use super::log::{ClusterEvent, EventKind, EventSeverity};
 
@@ -13,7 +13,7 @@ use super::log::{ClusterEvent, EventKind, EventSeverity};
 const PROCESS_IDS: [&str; 5] = ["certificate-", "clock-", "descriptors-", "jwks-", "unprotected-"];
 
 /// Returns true if all spaces of a process have this alarm, so that one of them records it.
-pub(crate) fn is_of_process(alarm: &AlarmSummary) -> bool {
+pub(crate) fn is_of_process(alarm: &AlarmHeading) -> bool {
     PROCESS_IDS.iter().any(|start| alarm.id.starts_with(start))
 }
 
@@ -21,11 +21,11 @@ pub(crate) fn is_of_process(alarm: &AlarmSummary) -> bool {
 pub(crate) struct AlarmRecorder {
     /// The ids in the previous list, and whether each was critical.
     seen: BTreeMap<String, bool>,
-    raised: BTreeMap<String, AlarmSummary>,
+    raised: BTreeMap<String, AlarmHeading>,
 }
 
 impl AlarmRecorder {
-    pub(crate) fn update(&mut self, alarms: Vec<AlarmSummary>) -> Vec<ClusterEvent> {
+    pub(crate) fn update(&mut self, alarms: Vec<AlarmHeading>) -> Vec<ClusterEvent> {
         let ids = alarms.iter().map(|alarm| (alarm.id.clone(), alarm.is_critical)).collect_few();
         let before = core::mem::replace(&mut self.seen, ids);
         let mut events = Vec::new();
@@ -71,7 +71,7 @@ mod tests {
             (Some("down"), "Raised: down"),
             (None, "Cleared: down"),
         ] {
-            let alarm = title.map(|it| AlarmSummary {
+            let alarm = title.map(|it| AlarmHeading {
                 id: "a".into(),
                 title: it.into(),
                 is_critical: it == "down",
