@@ -41,6 +41,7 @@ use std::process::ExitCode;
 use tombolo_storage::with_causes;
 
 pub(crate) use self::init::Placement;
+use crate::advice;
 use crate::cli::{CliCommand, ClientArgs, OutputFormat};
 use crate::client::CliClient;
 use crate::failure::CliError;
@@ -59,7 +60,7 @@ pub(crate) fn run(options: &ClientArgs, command: &CliCommand) -> ExitCode {
     match execute(options, command) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
-            let failure = crate::help::add(options, command, failure);
+            let failure = advice::add(options, command, failure);
             let failure = with_space_advice(options, command, failure);
             report(options.output, &failure);
             ExitCode::from(&failure)

@@ -1,13 +1,13 @@
 //! The tombolo program: `serve` runs one region, `demo` runs a local cluster, and most other commands are
 //! clients of a running region.
 
+mod advice;
 mod cli;
 mod client;
 mod commands;
 mod demo;
 mod failure;
 mod health;
-mod help;
 mod omitted_spaces;
 mod output;
 mod profile;
@@ -55,7 +55,7 @@ pub fn run() -> ExitCode {
         }
         Err(error) => {
             logging::print_error(&error);
-            help::print_for_start(&command, &error);
+            advice::print_for_start(&command, &error);
             ExitCode::FAILURE
         }
     };

@@ -10,10 +10,10 @@ use tombolo_bodies::region::RegionBody;
 use tombolo_server::Signals;
 
 use super::{CommandContext, links, regions};
+use crate::advice;
 use crate::cli::{OutputFormat, WatchArgs};
 use crate::client::{Address, CliClient, RestReply};
 use crate::failure::CliError;
-use crate::help;
 use crate::output::{Grid, plain};
 
 /// One region's description and links.
@@ -89,7 +89,7 @@ fn show(
         let (region, links) = match seen {
             Ok(seen) => seen,
             Err(failure) => {
-                unreachable.push(help::with_remedy(failure));
+                unreachable.push(advice::with_remedy(failure));
                 continue;
             }
         };
