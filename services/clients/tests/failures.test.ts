@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { Client, type ClientOptions, OutcomeUnknown, PositionExpired, Unreachable } from "tombolo";
+import { Client, type ClientOptions, OutcomeUnknown, PositionExpired, Refused, Unreachable } from "tombolo";
 import { type Fault, faulty, gateway, lose, pass, refuse } from "./faults.js";
 import { demo, keys, kill, take, tombolo } from "./processes.js";
 
@@ -142,6 +142,16 @@ void test("a refused repetition, a missing key and an abort leave the outcome un
     const abort: Fault = (send) => (stop.abort(), send());
     await assert.rejects(behind([abort]).db.patch("hits", "x", ONE, { signal: stop.signal }), OutcomeUnknown);
     await assert.rejects(db.patch("hits", "x", ONE, { signal: stop.signal }), { name: "AbortError" });
+});
+
+void test("an unknown outcome does not pass on a refusal's advice to retry", () => {
+    const problem = { status: 503, code: "starting", detail: "Starting", remedy: "Retry." };
+    const cause = new Refused({ ...problem, outcome: "not_applied", retryable: true });
+    const message = (key?: string) => new OutcomeUnknown(cause, "a", key, () => Promise.resolve()).message;
+    const facts = "The write to a may have taken effect: Starting (starting)";
+    const warning = "A new call can apply the write twice.";
+    assert.equal(message("k"), `${facts}\nhelp: Call repeat() on this error, or read the item. ${warning}`);
+    assert.equal(message(), `${facts}\nhelp: Read the present state before you write again. ${warning}`);
 });
 
 void test("a refused entry of a repeated batch has an unknown outcome", async () => {

@@ -58,6 +58,18 @@ class LostAnswers(unittest.TestCase):
         self.assertEqual(caught.exception.repeat()["value"], 1)
         self.assertEqual(second.keys, [])
 
+    def test_an_unknown_outcome_does_not_pass_on_the_advice_to_retry(self):
+        cause = Refused({"status": 503, "code": "starting", "detail": "Starting", "remedy": "Retry."})
+        for key, step in [
+            ("k", "Call repeat() on this error, or read the item."),
+            (None, "Read the present state before you write again."),
+        ]:
+            self.assertEqual(
+                str(OutcomeUnknown(cause, "a", key, lambda: None)),
+                "The write to a may have taken effect: Starting (starting)\n"
+                f"help: {step} A new call can apply the write twice.",
+            )
+
     def stopped_clock(self):
         """Returns the clock by which the client repeats. Only a test moves it, through `return_value`."""
         clock = self.enterContext(mock.patch("tombolo._cluster.time")).monotonic

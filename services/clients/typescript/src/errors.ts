@@ -11,10 +11,13 @@ export const SESSION_LOST: Problem = {
     session_lost: true,
 };
 
+const REPEAT = "Call repeat() on this error, or read the item. A new call can apply the write twice.";
+const READ_FIRST = "Read the present state before you write again. A new call can apply the write twice.";
+
 /** The base of all errors of a call. */
 export class TomboloError extends Error {
     override name = "TomboloError";
-    /** What to do, if a region has said so. */
+    /** The next step, if it is known. */
     remedy: string | undefined;
 }
 
@@ -72,8 +75,10 @@ export class OutcomeUnknown extends TomboloError {
          */
         readonly repeat: () => Promise<unknown>,
     ) {
-        super(`The write to ${region} may have taken effect: ${cause.message}`);
-        if (cause instanceof TomboloError) this.remedy = cause.remedy;
+        // The cause's remedy may advise a retry, because it does not know of the earlier attempt.
+        const remedy = idempotency_key ? REPEAT : READ_FIRST;
+        super(`The write to ${region} may have taken effect: ${withoutHelp(cause)}\nhelp: ${remedy}`);
+        this.remedy = remedy;
     }
 }
 
@@ -92,8 +97,13 @@ export class BatchInterrupted extends OutcomeUnknown {
     ) {
         const doubt = error instanceof OutcomeUnknown ? error : undefined;
         super(doubt?.cause ?? error, doubt?.region ?? "", key, repeat);
-        this.message = `The batch stopped after ${results.length} entries, ${unknown} more in doubt: ${error.message}`;
+        const progress = `The batch stopped after ${results.length} entries, ${unknown} more in doubt`;
+        this.message = `${progress}: ${withoutHelp(error)}\nhelp: ${key ? REPEAT : READ_FIRST}`;
     }
+}
+
+function withoutHelp(error: Error): string {
+    return error.message.replace(/\nhelp: .*$/, "");
 }
 
 export function asError(thrown: unknown): Error {

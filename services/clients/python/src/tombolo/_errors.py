@@ -14,9 +14,12 @@ SESSION_LOST: Problem = {
     "session_lost": True,
 }
 
+REPEAT = "Call repeat() on this error, or read the item. A new call can apply the write twice."
+READ_FIRST = "Read the present state before you write again. A new call can apply the write twice."
+
 
 class TomboloError(Exception):
-    """The base of all errors of a call. `remedy` says what to do, if a region has said so."""
+    """The base of all errors of a call. `remedy` says what to do, if that is known."""
 
     remedy: str | None = None
 
@@ -70,9 +73,10 @@ class OutcomeUnknown(TomboloError):
     """
 
     def __init__(self, cause: Exception, region: str, key: str | None, repeat: Callable[[], Any]) -> None:
-        super().__init__(f"The write to {region} may have taken effect: {cause}")
+        # The cause's remedy may advise a retry, because it does not know of the earlier attempt.
+        self.remedy = REPEAT if key else READ_FIRST
+        super().__init__(f"The write to {region} may have taken effect: {_without_help(cause)}\nhelp: {self.remedy}")
         self.cause = cause
-        self.remedy = cause.remedy if isinstance(cause, TomboloError) else None
         self.region = region
         self.idempotency_key = key
         self.repeat = repeat
@@ -91,9 +95,14 @@ class BatchInterrupted(OutcomeUnknown):
             super().__init__(error.cause, error.region, key, repeat)
         else:
             super().__init__(error, "", key, repeat)
-        self.args = (f"The batch stopped after {len(results)} entries, {unknown} more in doubt: {error}",)
+        progress = f"The batch stopped after {len(results)} entries, {unknown} more in doubt"
+        self.args = (f"{progress}: {_without_help(error)}\nhelp: {self.remedy}",)
         self.results = results
         self.unknown = unknown
+
+
+def _without_help(error: Exception) -> str:
+    return str(error).partition("\nhelp: ")[0]
 
 
 def refusal(problem: Problem) -> Refused:
