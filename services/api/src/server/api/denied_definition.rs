@@ -8,7 +8,7 @@ use tombolo_region::RequestError;
 use super::{Api, RoutedCall};
 use crate::data::tables;
 use crate::http::route::{Route, Verb};
-use crate::problem::Problem;
+use crate::problem::{AccessRefusal, Problem};
 use crate::request::ApiRequest;
 
 impl Api {
@@ -29,6 +29,7 @@ impl Api {
         };
         // A region that lacks its data cannot compare, but another one can.
         if let Err(problem) = self.check_caught_up(route, Verb::Get) {
+            self.record_refusal(request, Some(route.template()), AccessRefusal::Forbidden, &error);
             return problem;
         }
         let cx = self.cx();
