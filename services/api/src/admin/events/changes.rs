@@ -94,7 +94,7 @@ impl ClusterSample {
         let removed =
             before.members.difference(&self.members).map(|it| format!("{it} was removed"));
         let leader = self.leader.filter(|_| self.leader != before.leader);
-        let leader = leader.map(|it| format!("{it} is the Raft leader"));
+        let leader = leader.map(|it| format!("{it} is the coordinator"));
         added.chain(joined).chain(removed).chain(leader).map(|it| EventKind::Member.event(Info, it))
     }
 }
@@ -138,7 +138,7 @@ mod tests {
                 "c was added",
                 "a has caught up, and counts toward quorums",
                 "b was removed",
-                "a is the Raft leader"
+                "a is the coordinator"
             ]
         );
     }
