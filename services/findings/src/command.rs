@@ -72,6 +72,16 @@ impl ShellCommand {
         self
     }
 
+    /// Names the space even if it is `default`, for a shell that exports another.
+    #[must_use]
+    pub fn with_explicit_space(self) -> Self {
+        let is_named = self.space.is_some() || self.options.iter().any(|word| word == "--space");
+        if is_named || !self.words.first().is_some_and(|word| takes_space(word)) {
+            return self;
+        }
+        self.option("--space", DEFAULT_SPACE)
+    }
+
     /// Returns the space in which it acts.
     pub fn space(&self) -> &str {
         self.space.as_deref().unwrap_or(DEFAULT_SPACE)

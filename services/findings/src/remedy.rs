@@ -116,7 +116,9 @@ fn cost_of_move(table: &TableBody, kind: &str) -> String {
         "planned" => "Writes wait for a moment. None is lost.".to_owned(),
         "forced" => format!("Even acknowledged writes may be missing until {home} returns."),
         _ if is_async(table) => {
-            format!("Writes that only {home} has are missing until it returns.")
+            format!(
+                "Writes that only {home} has are missing until it returns. They may then lose to newer ones, and show as conflicts."
+            )
         }
         _ => format!("Writes that {home} has not acknowledged may be discarded."),
     }

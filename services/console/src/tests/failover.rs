@@ -7,7 +7,8 @@ use tombolo_replication::access::Scope;
 
 use super::{Mock, OWN, assert_has, grant, run};
 
-const COST: &str = "Writes that only ap-southeast has are missing until it returns.";
+const COST: &str = "Writes that only ap-southeast has are missing until it returns. \
+    They may then lose to newer ones, and show as conflicts.";
 
 /// A cluster that has lost `region`. The home of `accounts` is `ap-southeast`.
 fn without(region: &str) -> Arc<Mock> {

@@ -19,7 +19,7 @@ use crate::impact;
 use crate::remedy::Remedy;
 use crate::status::ClusterStatus;
 
-/// An alarm offers a command for each of this many tables.
+/// More tables of a lost home than this get one command for all.
 const TABLES_OFFERED: usize = 3;
 
 pub(super) fn alarms(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding> {
@@ -143,9 +143,14 @@ fn of_lost_followers(
     }
     let peers: Vec<_> = lost.iter().map(|link| link.peer.clone()).collect();
     let absent = format::list(&peers);
-    let offered = blocked.iter().take(TABLES_OFFERED);
-    let remedies =
-        offered.filter_map(|table| Some(Remedy::fail_over(status, table, table.home()?, "forced")));
+    // No single command covers them all, so each table gets its own.
+    let remedies = blocked.iter().filter_map(|table| {
+        let mut remedy = Remedy::fail_over(status, table, table.home()?, "forced");
+        if blocked.len() > 1 {
+            remedy.label = format!("{} in {}", remedy.label, table.name);
+        }
+        Some(remedy)
+    });
     Some(Finding {
         id: "followers".into(),
         fault: AlarmSubject::Absent(peers),

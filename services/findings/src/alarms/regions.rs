@@ -24,7 +24,12 @@ pub(super) fn alarms(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Findin
             alarms.push(out_of_descriptors(name));
         }
         if region.catching_up {
-            alarms.push(Finding { stops_all_tables: *name == status.own, ..catching_up(name) });
+            let homed = tables.iter().filter(|table| table.home() == Some(name));
+            alarms.push(Finding {
+                failing: homed.map(|table| table.name.clone()).collect(),
+                stops_all_tables: *name == status.own,
+                ..catching_up(name)
+            });
         } else if region.recovery_pending {
             alarms.push(recovery_pending(name));
         }

@@ -36,7 +36,8 @@ fn a_dead_home_is_an_error_whose_only_remedy_is_a_failover() {
     assert_eq!(found[1].problem, "writes to t fail, because the home c is unreachable");
     let remedy = "If c stays down, fail its tables over. To do so, run \
         `tombolo failover t --to a --unplanned --admin-url http://a:2`. \
-        Writes that only c has are missing until it returns.";
+        Writes that only c has are missing until it returns. \
+        They may then lose to newer ones, and show as conflicts.";
     assert_eq!(found[1].remedy(), remedy);
 
     let grouped = by_cause(found);

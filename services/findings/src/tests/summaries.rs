@@ -69,7 +69,8 @@ fn each_remedy_stands_beside_its_table_with_its_cost() {
         "Failing: 2 of 3 regions are up, and 2 of 7 tables fail.",
         "c is unreachable. Start c, or mend its network. It then catches up by itself.",
         "failing orders: No writes or strong reads, as the home is c.",
-        "[Move orders to a] Writes that only c has are missing until it returns.",
+        "[Move orders to a] Writes that only c has are missing until it returns. \
+         They may then lose to newer ones, and show as conflicts.",
         "failing ledger: Writes wait for c, and time out.",
         "[Stop waiting for c] Writes then have only 2 copies until it returns.",
         "degraded 4 tables: Reads and writes work, but may lack the last 9 ms from c.",
@@ -92,6 +93,22 @@ fn many_tables_share_one_remedy() {
         "[Move the tables of c to a] Writes that c has not acknowledged may be discarded.",
     ];
     assert_eq!(shown(without(&NAMES, &["c"]), &tables, &[])[2..], expected);
+}
+
+#[test]
+fn each_waiting_table_has_a_remedy_that_names_it() {
+    let names = ["t", "u", "v", "w"];
+    let lines = shown(without(&NAMES, &["c"]), &names.map(|name| table(name, "a", "sync")), &[]);
+    let cost = "Writes then have only 2 copies until it returns.";
+    assert_eq!(lines[3..], names.map(|name| format!("[Stop waiting for c in {name}] {cost}")));
+}
+
+#[test]
+fn a_table_fails_while_its_home_catches_up() {
+    let cluster = changed(&[("/2/region", &json!({"catching_up": true}))]);
+    let lines = shown(cluster, &[table("t", "c", "async"), table("u", "a", "async")], &[]);
+    assert_eq!(lines[0], "Failing: 3 of 3 regions are up, and 1 of 2 tables fails.");
+    assert_eq!(lines[2..], ["failing t: Requests for items in c get 503."]);
 }
 
 #[test]

@@ -93,11 +93,6 @@ impl ClientArgs {
         self.space.filter(|space| !space.is_default())
     }
 
-    /// Returns the words that keep a suggested command in the chosen space.
-    pub(crate) fn space_option(&self) -> String {
-        self.space().map(|space| format!(" --space {space}")).unwrap_or_default()
-    }
-
     pub(crate) fn admin(&self) -> Address {
         self.admin_url.clone().unwrap_or_else(|| self.url.next_port())
     }

@@ -103,7 +103,10 @@ pub(crate) struct ConflictsArgs {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConflictsSubcommand {
-    /// Restore the value that lost the conflict.
+    /// Write the value that lost the conflict again, in place of the present one.
+    ///
+    /// `undo` brings the present value back, until the item is written again. It cannot do so under the resolvers
+    /// `max` and `min`, or in a revisions table.
     Restore {
         /// The conflict's ID, as `tombolo conflicts` lists it.
         id: String,

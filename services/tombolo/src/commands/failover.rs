@@ -17,6 +17,9 @@ use crate::client::{RestCall, RestTarget};
 use crate::failure::CliError;
 use crate::output::{Grid, brief, plain};
 
+const MERGED_WRITES: &str =
+    "a write that merges can lose to a newer one; `tombolo conflicts` then lists it";
+
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(), CliError> {
     let Failover { table, from, to, back, dry_run, force, restore, .. } = arguments;
     if *back {
@@ -110,6 +113,9 @@ fn write(reigns: &[HomeBody], dry_run: bool, out: &mut impl std::io::Write) -> s
             |group| format!("group {group} moves together: {}", it.group_tables.join(", "));
         notes.extend(it.group.as_ref().map(together));
         notes.extend(it.note.clone());
+        if !dry_run && it.stranded.iter().any(|write| !write.void) {
+            notes.insert(MERGED_WRITES.to_owned());
+        }
     }
     notes.iter().try_for_each(|note| writeln!(out, "note: {}", plain(note)))
 }
@@ -138,5 +144,9 @@ mod tests {
             "note: a is away",
         ];
         assert_eq!(str::from_utf8(&out).unwrap().lines().collect::<Vec<_>>(), expected);
+
+        out.clear();
+        write(&[serde_json::from_str(answer).unwrap()], false, &mut out).unwrap();
+        assert!(str::from_utf8(&out).unwrap().ends_with("`tombolo conflicts` then lists it\n"));
     }
 }

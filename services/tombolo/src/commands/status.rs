@@ -9,7 +9,7 @@ use std::io::{self, Write};
 use serde_json::{Value, json};
 use tombolo_bodies::region::RegionBody;
 use tombolo_findings::{
-    ClusterStatus, Finding, LinkFigures as _, RegionReport, RegionState, Severity, Survey, Verdict,
+    ClusterStatus, Finding, LinkFigures, RegionReport, RegionState, Severity, Survey, Verdict,
     by_cause, format,
 };
 
@@ -88,7 +88,7 @@ fn write_regions(status: &ClusterStatus, out: &mut impl Write) -> io::Result<()>
             Some(format!("{}{here}", report.name)),
             Some(RegionState::of(status, report).to_string()),
             link.filter(|link| link.is_connected() && link.rtt_ms.is_some())
-                .map(|link| link.round_trip()),
+                .map(LinkFigures::round_trip),
             link.map(|link| waiting(link.outbound_pending_changes)),
             report.disk_percent().map(|percent| format!("{percent}%")),
             report.current().map(backup),
@@ -105,7 +105,7 @@ fn write_risks(risks: &[Finding], out: &mut impl Write) -> io::Result<()> {
         0 => {}
         1 => writeln!(out, "1 risk would hurt in an outage; `tombolo doctor` names it.")?,
         risks => {
-            writeln!(out, "{risks} risks would hurt in an outage; `tombolo doctor` lists them.")?
+            writeln!(out, "{risks} risks would hurt in an outage; `tombolo doctor` lists them.")?;
         }
     }
     match notices {

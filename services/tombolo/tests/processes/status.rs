@@ -55,7 +55,8 @@ fn in_an_outage_each_table_has_a_command_that_brings_its_writes_back() {
         "\nc is unreachable.\nStart c, or mend its network. It then catches up by itself.\n",
         "failing   orders: No writes or strong reads, as the home is c.\n",
         "          If that lasts, move orders to a:\n",
-        "          Cost: Writes that only c has are missing until it returns.\n",
+        "          Cost: Writes that only c has are missing until it returns. \
+         They may then lose to newer ones, and show as conflicts.\n",
         "failing   ledger: Writes wait for c, and time out.\n",
         "          Cost: Writes then have only 2 copies until it returns.\n",
         "degraded  users: Reads and writes work, but may lack the last ",

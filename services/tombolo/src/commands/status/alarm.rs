@@ -62,9 +62,12 @@ impl<'a> AlarmWriter<'a> {
         let level = level.label();
         let width = INDENT.len();
         writeln!(out, "{level:width$}{}{separator}{}", plain(tables), plain(text))?;
-        if !remedies.is_empty() {
-            let labels: Vec<_> = remedies.iter().map(|remedy| in_sentence(&remedy.label)).collect();
-            writeln!(out, "{INDENT}If that lasts, {}:", plain(&labels.join(", and ")))?;
+        match &remedies[..] {
+            [] => {}
+            [only] => {
+                writeln!(out, "{INDENT}If that lasts, {}:", plain(&in_sentence(&only.label)))?;
+            }
+            _ => writeln!(out, "{INDENT}If that lasts, run:")?,
         }
         self.write_commands(INDENT, remedies, out)
     }
