@@ -24,7 +24,7 @@ pub(super) fn operations() -> Vec<OperationSpec> {
             .summary("Check that the process is alive")
             .reply(json(200, "The check passed.", "Health")),
         describe(Route::Ready, "get_readyz", "region")
-            .summary("Check that the region accepts writes, regardless of other regions")
+            .summary("Check that the region accepts writes; other regions matter only if it began empty")
             .reply(json(200, "The check passed.", "Health"))
             .codes(&[Code::NotReady]),
         describe(Route::Digests, "get_digests", "region")
