@@ -47,9 +47,7 @@ fn for_unknown_command(error: &mut clap::Error) -> Vec<String> {
         return vec![tip];
     }
     if let Some(ContextValue::Strings(mut names)) = suggested {
-        names.retain(|name| {
-            name.starts_with(&typed) || strsim::damerau_levenshtein(name, &typed) <= TYPING_EDITS
-        });
+        names.retain(|name| is_slip(&typed, name));
         if !names.is_empty() {
             error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(names));
         }
@@ -62,6 +60,9 @@ fn for_unknown_option(error: &mut clap::Error) -> Vec<String> {
     let typed = text(error, ContextKind::InvalidArg);
     if typed.starts_with("--") && text(error, ContextKind::Suggested).contains("as a value") {
         error.remove(ContextKind::Suggested);
+    }
+    if !is_slip(&typed, &text(error, ContextKind::SuggestedArg)) {
+        error.remove(ContextKind::SuggestedArg);
     }
     if typed == "--type" && text(error, ContextKind::Usage).contains("tables alter") {
         return vec!["a table's type cannot change; define a new table, and copy the items".into()];
@@ -87,6 +88,11 @@ fn find_choice<'a>(command: &'a Command, long: &str) -> Option<&'a Arg> {
         |option: &&Arg| option.get_long() == Some(long) && !option.get_possible_values().is_empty();
     let below = || command.get_subcommands().find_map(|below| find_choice(below, long));
     command.get_arguments().find(is_choice).or_else(below)
+}
+
+/// Returns true if the user may have meant `name`.
+fn is_slip(typed: &str, name: &str) -> bool {
+    name.starts_with(typed) || strsim::damerau_levenshtein(name, typed) <= TYPING_EDITS
 }
 
 fn familiar(word: &str) -> Option<String> {
@@ -126,6 +132,7 @@ mod tests {
             ("tombolo tables set", ""),
             ("tombolo get users alice --json", "`-o json` prints JSON"),
             ("tombolo get users alice --verbose", ""),
+            ("tombolo get users alice --tokn t", "a similar argument exists: '--token'"),
             ("tombolo get users -k", "to pass '-k' as a value, use '-- -k'"),
             (
                 "tombolo tables alter users --type document",
