@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::BufReader;
 use std::net::{Ipv4Addr, TcpListener};
+use std::os::unix::fs::PermissionsExt as _;
 
 use super::{assert_not_in_files, id, secret};
 use crate::demo::secure_demo;
@@ -72,6 +73,11 @@ fn a_secure_demo_serves_https_and_its_token_manages_others() {
     assert_eq!(same_ca, ca);
     assert_eq!([&next, &token, app].map(|it| status(Some(it))), [200, 200, 401]);
     demo.process.stop();
+    // Only the private file of the demo's profile holds a token, and only the latest.
+    let profile = folder.path().join("data/token");
+    assert_eq!(fs::metadata(&profile).unwrap().permissions().mode() & 0o777, 0o600);
+    assert_eq!(fs::read_to_string(&profile).unwrap(), format!("{next}\n"));
+    fs::remove_file(profile).unwrap();
     assert_not_in_files(folder.path(), &[&token, &next, app]);
 }
 

@@ -58,7 +58,9 @@ fn a_missing_expired_revoked_or_wrong_token_is_refused_counted_and_logged() {
     revoke(a, &revoked);
     let wrong = format!("tombolo_{}_{}", id(&good), secret(&revoked));
 
-    assert_guarded(a, None, "missing", "Bearer TOKEN");
+    assert_guarded(a, None, "missing", "has no token");
+    let refusal = HttpClient::new(a.api).call("GET", "/v1/tables", None).unwrap().expect(401);
+    assert!(refusal["remedy"].as_str().unwrap().contains("Bearer TOKEN"), "{refusal}");
     assert_guarded(a, Some(&revoked), "revoked", "was revoked");
     assert_guarded(a, Some(&wrong), "invalid", "is unknown");
     assert_guarded(a, Some(&good[1..]), "invalid", "is malformed");
