@@ -4,6 +4,7 @@
 //! reason. This allows rolling upgrades: two regions use the old protocol until both are upgraded.
 //!
 //! A release runs in one cluster with the two before it. Both ends refuse an older peer, and name its release.
+//! A refused peer still counts as running: no promotion leaves it out, and `--lost` does not declare it lost.
 //!
 //! This module does no I/O, and leaves it to [`AdmissionPolicy`](crate::AdmissionPolicy) who may connect.
 

@@ -4,6 +4,9 @@
 //! the cluster. If the gate refuses, the caller uses an older form or refuses the call. A new data type only
 //! states its protocol: no item of it exists before its table has passed the gate.
 //!
+//! The catalog records the protocol, because a failover must know it while a member is down. A handshake would prove
+//! too little: a region can go back to its former release until the record.
+//!
 //! The gate can be older than every link. A catalog from an old release records no protocol until all of its
 //! members have returned, and a region may go back to that release until then.
 

@@ -1,7 +1,7 @@
 //! A node founds the first group, or replaces a group that can never agree again.
 //!
-//! The first member founds it once every member is reachable and has the same catalog. Only an operator can
-//! exempt a member, by declaring it lost.
+//! The first member founds it once every member is reachable and has the same catalog. A silent member may
+//! hold a decision of a former sequencer that no other has. So only an operator can exempt it, by declaring it lost.
 
 use tombolo_causality::{CollectFew as _, RegionId};
 
