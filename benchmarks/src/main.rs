@@ -143,7 +143,7 @@ benchmarks! {
     Idle(idle::Options),
     /// The core workloads of YCSB, from several regions at once.
     Workloads(workloads::Options),
-    /// Latency, staleness and failures of every strategy; writes docs/reference/strategies-measured.md.
+    /// Latency, staleness and failures of every strategy; writes benchmarks/STRATEGIES.md.
     Strategies(strategies::Options),
     /// The time that the demo takes to start, and that regions take to report a fault.
     Reactions(reactions::Options),

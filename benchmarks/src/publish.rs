@@ -220,7 +220,7 @@ mod tests {
             words.filter(|word| word.starts_with(|c: char| c.is_ascii_digit())).collect::<Vec<_>>()
         };
         let headline = figures(&published("README.md"));
-        let strategies = read("docs/reference/strategies-measured.md").unwrap();
+        let strategies = read("benchmarks/STRATEGIES.md").unwrap();
         let all = figures(&(published("benchmarks/README.md") + &strategies));
         assert!(headline.len() > 6, "{headline:?}");
         for figure in headline {

@@ -36,7 +36,7 @@ pub(crate) struct Options {
     /// Requests measured for each configuration, region and read level.
     #[arg(long, default_value_t = 11, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     samples: u32,
-    /// Writes strategies-measured.md and its chart to this folder instead of docs/reference/.
+    /// Writes STRATEGIES.md and its chart to this folder instead of benchmarks/.
     #[arg(long, value_name = "DIR")]
     docs: Option<PathBuf>,
     /// Only checks the performance goals, and writes no page.
@@ -55,7 +55,7 @@ pub(crate) struct Options {
 
 impl Benchmark for Options {
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        let docs = self.docs.clone().unwrap_or_else(|| workspace().join("docs/reference"));
+        let docs = self.docs.clone().unwrap_or_else(|| workspace().join("benchmarks"));
         let page = docs.join(document::FILE);
         check_file(&page)?;
 

@@ -186,7 +186,7 @@ mod tests {
 
     #[test]
     fn the_published_run_confirms_every_conclusion() {
-        let page = include_str!("../../../docs/reference/strategies-measured.md");
+        let page = include_str!("../../STRATEGIES.md");
         for (text, _) in CONCLUSIONS {
             assert!(page.contains(&format!("\n- {text}\n")), "{text}");
         }

@@ -1,4 +1,4 @@
-//! Renders a run as a page for docs/: the conclusions, one short table for each question, and the method.
+//! Renders a run as a page: the conclusions, one short table for each question, and the method.
 
 use core::fmt::Write as _;
 
@@ -12,7 +12,7 @@ use super::picture;
 use super::tables::{self, CaptionedTable, round_trip_ms};
 use crate::report::{BenchReport, ReportCell, ReportTable};
 
-pub(super) const FILE: &str = "strategies-measured.md";
+pub(super) const FILE: &str = "STRATEGIES.md";
 
 /// The reads that the page shows. Each of the others costs about as much as one of these.
 const READS: [&str; 12] = [
@@ -39,8 +39,8 @@ pub(super) fn text(
     let [home, second, third] = REGIONS;
     let mut page = format!(
         "# Strategies, measured\n\n\
-         This page shows what each [strategy](strategies.md) and [read level](read-levels.md) costs, and which\n\
-         failures it survives. [Replication strategies](../concepts/strategies.md) helps you to pick one.\n\n\
+         This page shows what each [strategy](../docs/concepts/strategies.md) and [read level](../docs/concepts/consistency.md)\n\
+         costs, and which failures it survives.\n\n\
          ## Conclusions\n\n\
          {conclusions}\n\
          ![Write latency, read latency and the effect of three failures, by configuration]({})\n\n\
@@ -145,7 +145,7 @@ mod tests {
     /// The next run would undo an edit that is made to the page alone.
     #[test]
     fn the_published_page_has_the_text_that_a_run_writes() {
-        let page = include_str!("../../../docs/reference/strategies-measured.md");
+        let page = include_str!("../../STRATEGIES.md");
         let report = BenchReport::for_tests("strategies");
         let sections = [tables::writes(&[]), reads(&[]), failures(&[])];
         let written = text(&report, 11, "", &sections).unwrap().replace(&report.machine(), "");

@@ -85,7 +85,7 @@ pub(super) async fn measure(run: &mut BenchRun, rounds: u32) -> anyhow::Result<C
     let text = format!(
         "A Redis client and a REST client in each other region write to a `semi_sync` home in {home}. The table gives\n\
          the longest time between two successful replies in {rounds} rounds, and the errors of all rounds. The cut link is the\n\
-         one between {home} and {observer}. These clients retry nothing; [ours](clients.md#retries) retry REST's errors.",
+         one between {home} and {observer}. These clients retry nothing; [ours](../docs/build/clients.md) retry REST's errors.",
         home = REGIONS[0],
         observer = REGIONS[OBSERVER]
     );

@@ -4,7 +4,7 @@ use super::configuration::{ASYNC, REGIONS};
 use super::failures::{FailureImpact, FailureScenario, OBSERVER};
 use super::healthy::Measured;
 
-pub(super) const FILE: &str = "strategies-measured.svg";
+pub(super) const FILE: &str = "strategies.svg";
 
 const WIDTH: f64 = 1_080.0;
 const MARGIN: f64 = 16.0;
