@@ -41,7 +41,8 @@ def main() -> None:
     if sys.argv[1:2] == ["supports"]:
         return
     _, book = json.load(sys.stdin)
-    by_page = {f"docs/{chapter['source_path']}": chapter for chapter in chapters(book["items"])}
+    written = [chapter for chapter in chapters(book["items"]) if chapter["source_path"]]
+    by_page = {f"docs/{chapter['source_path']}": chapter for chapter in written}
     for page, chapter in by_page.items():
         chapter["content"] = without_outward_links(chapter["content"], page, set(by_page))
     json.dump(book, sys.stdout)

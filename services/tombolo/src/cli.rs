@@ -12,8 +12,6 @@ mod import;
 mod items;
 mod operators;
 mod pacing;
-#[cfg(test)]
-mod page_tests;
 mod resolvers;
 mod setup;
 mod simulate;
@@ -269,6 +267,19 @@ mod tests {
     fn the_command_line_is_consistent() {
         Cli::command().debug_assert();
         help::command().debug_assert();
+    }
+
+    #[test]
+    fn every_command_and_argument_has_a_help_text() {
+        let mut commands = vec![Cli::command()];
+        while let Some(command) = commands.pop() {
+            let name = command.get_name();
+            assert!(command.get_about().is_some(), "{name}");
+            for argument in command.get_arguments().filter(|argument| !argument.is_hide_set()) {
+                assert!(argument.get_help().is_some(), "{name} {}", argument.get_id());
+            }
+            commands.extend(command.get_subcommands().cloned());
+        }
     }
 
     fn refused(arguments: &[&str]) -> Option<ErrorKind> {

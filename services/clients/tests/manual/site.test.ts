@@ -20,12 +20,12 @@ void test("a search finds the right page among the first three results", async (
     const page = await browser.newPage();
     for (const [word, wanted] of Object.entries({
         TTL: "build/ttl.html",
-        CA: "operating/security.html",
+        CA: "operating/tls.html",
         retry: "build/retries.html",
-        consensus: "reference/agreement.html",
+        consensus: "operating/members.html",
         failover: "operating/failover.html",
         GDPR: "operating/erase-personal-data.html",
-        backup: "operating/backup-and-restore.html",
+        backup: "operating/backups.html",
     })) {
         await page.goto(address(`index.html?search=${word}`));
         const results = page.locator("#mdbook-searchresults a");
@@ -59,10 +59,18 @@ void test("every page fits a phone, and its links and pictures lead somewhere", 
     assert.deepEqual(faults, []);
 });
 
+void test("the page of commands has the help of each command", async () => {
+    const page = await browser.newPage();
+    await page.goto(address("reference/command-line.html"));
+    await page.locator(".nav-chapters.next").click();
+    assert.match(await page.locator("#tombolo-tables-drop + pre").innerText(), /Usage: tombolo tables drop[^]*--yes/);
+    assert.match(await page.locator("#tombolo-recover-fork + pre").innerText(), /Usage: tombolo recover-fork/);
+});
+
 void test("the chosen language holds on the next page", async () => {
     const page = await browser.newPage();
     const visible = (language: string) => page.locator(`.tabs ~ pre:visible .language-${language}`).count();
-    await page.goto(address("build/keys-and-indexes.html"));
+    await page.goto(address("build/queries.html"));
     assert.ok((await visible("console")) > 0);
     assert.equal(await visible("ts"), 0);
     await page.getByRole("button", { name: "TypeScript" }).first().click();

@@ -22,9 +22,11 @@ from demo import BINARY, demo
 ROOT = Path(os.environ["TOMBOLO_ROOT"])
 CLIENTS = ROOT / "services/clients"
 # These pages show excerpts of an application, which has its own tests.
-APPLICATIONS = {ROOT / "docs/build/tutorial.md": CLIENTS / "tracker", ROOT / "docs/build/shop.md": CLIENTS / "shop"}
+APPLICATIONS = {ROOT / "docs/build/tutorial.md": CLIENTS / "tracker", CLIENTS / "shop/README.md": CLIENTS / "shop"}
 # The examples for operators need more than a demo.
 PARTS = ("start", "concepts", "build", "use-with", "reference")
+# These examples check behaviour that is too rare for the manual.
+TRANSCRIPTS = CLIENTS / "tests/manual/transcripts"
 TIMEOUT_S = 120
 PORT = re.compile(r'(localhost:|"localhost", |127\.0\.0\.1:|-p |port=)(74\d\d)')
 
@@ -160,7 +162,7 @@ class Examples(unittest.TestCase):
             self.assertEqual(result.returncode, 0, f"$ {command}\n{result.stdout}")
 
     def test_each_command_prints_what_the_page_shows(self):
-        shown = [ROOT / "README.md", *pages()]
+        shown = [ROOT / "README.md", *pages(), *sorted(TRANSCRIPTS.glob("*.md"))]
         shown = [page for page in shown if blocks(page, "console")]
         self.assertTrue(shown)
         for page in shown:
