@@ -35,7 +35,7 @@ pub use grants::protocols_read_checked_views;
 pub use layers::modules_point_down;
 pub use limits::{LimitsPage, limits_pages};
 pub use links::links_lead_somewhere;
-pub use manual::{named_pages_exist, the_manual_is_a_book};
+pub use manual::{named_pages_exist, the_manual_is_a_book, the_manual_stays_short};
 pub use map::folders_are_on_the_map;
 pub use names::{names_are_specific, top_level_is_known};
 pub use purity::shared_is_pure;

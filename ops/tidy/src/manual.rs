@@ -1,54 +1,111 @@
-//! Checks that the manual stays a book: each page is in its contents, and the pages for reading are short.
+//! Checks that the manual stays a short book: each page is in its contents, and its words are bounded as a whole.
 
 use crate::{Finding, Tree};
 
 const CONTENTS: &str = "docs/SUMMARY.md";
 
-/// The folders of the pages that people read from top to bottom.
-const FOR_READING: [&str; 5] = ["start/", "concepts/", "build/", "use-with/", "operating/"];
-/// The words of such a page, with its code.
-const WORDS_MAX: usize = 1_500;
-const TOO_LONG: &str = "a rule that no reader needs belongs in a test or a comment";
-
 /// The notes for contributors are no part of the book.
-const DESIGN: &str = "design/";
+const DESIGN: &str = "docs/design/";
 /// The first line of a page that only leads to its new place.
 const MOVED: &str = "# This page has moved";
+/// The line below which a page is generated.
+const GENERATED: &str = "<!-- Generated from ";
 
-/// The pages that a release names in its messages and alerts, beside those that today's sources name.
-const RELEASED: [&str; 11] = [
+/// The hand-written words of `docs/` outside [`DESIGN`], with their code. A cap on each page would only move words
+/// to other pages. Do not raise this bound: new text makes room for itself.
+const BOOK_WORDS_MAX: usize = 90_000;
+/// The words of [`DESIGN`]. They have their own bound, so that a cut there gives the book no room.
+const DESIGN_WORDS_MAX: usize = 42_000;
+const TOO_LONG: &str = "make room; \"The manual\" in CONTRIBUTING.md says where a fact belongs";
+
+/// The pages that a release names in its messages, and the pages of its alerts that no rule names any more.
+const RELEASED: [&str; 40] = [
     "agreement.md",
     "alerts/connections-near-limit.md",
     "alerts/journal-near-limit.md",
     "alerts/memory-near-limit.md",
+    "concepts/strategies.md",
     "connections.md",
     "disks.md",
     "nodes.md",
+    "operating/add-a-region.md",
+    "operating/back-up-spaces.md",
+    "operating/change-a-space.md",
+    "operating/forked-history.md",
+    "operating/full-disk.md",
+    "operating/kubernetes.md",
+    "operating/pg-restore.md",
+    "operating/postgres.md",
+    "operating/rotate-certificates.md",
+    "operating/scheduled-backups.md",
+    "operating/sizing.md",
+    "operating/turn-on-tls.md",
+    "operating/upgrade.md",
+    "operating/wrong-clock.md",
     "postgres.md",
+    "reference/agreement.md",
+    "reference/anomalies.md",
+    "reference/change-feed.md",
+    "reference/connections.md",
+    "reference/disks.md",
+    "reference/failover.md",
+    "reference/losses.md",
+    "reference/nodes.md",
+    "reference/packages.md",
+    "reference/settings.md",
+    "reference/space-settings.md",
+    "reference/tables.md",
+    "reference/test-cluster.md",
+    "reference/tls.md",
     "settings.md",
     "sizing.md",
     "tls.md",
 ];
 
-/// Checks that the contents list every page, and that no page for reading is too long.
+/// Checks that the contents list every page of the book, and no page that only leads to another.
 pub fn the_manual_is_a_book(tree: &Tree) -> Vec<Finding> {
     let contents = tree.text(CONTENTS).unwrap_or_default();
     let mut findings = Vec::new();
     for (path, text) in tree.texts_ending(".md") {
         let Some(page) = path.strip_prefix("docs/") else { continue };
-        if path == CONTENTS || page.starts_with(DESIGN) || text.starts_with(MOVED) {
+        if path == CONTENTS || path.starts_with(DESIGN) {
             continue;
         }
-        if !contents.contains(&format!("]({page})")) {
+        let is_listed = contents.contains(&format!("]({page})"));
+        let has_moved = text.starts_with(MOVED);
+        if has_moved && is_listed {
+            findings.push(Finding::of(path, format!("has moved; remove it from {CONTENTS}")));
+        } else if !has_moved && !is_listed {
             findings.push(Finding::of(path, format!("add the page to {CONTENTS}")));
-        }
-        let words = text.split_whitespace().count();
-        if words > WORDS_MAX && FOR_READING.iter().any(|folder| page.starts_with(folder)) {
-            let remedy = format!("has {words} words, and may have {WORDS_MAX}; {TOO_LONG}");
-            findings.push(Finding::of(path, remedy));
         }
     }
     findings
+}
+
+/// Checks that the hand-written words of `docs/` stay within their bounds.
+pub fn the_manual_stays_short(tree: &Tree) -> Vec<Finding> {
+    let mut book_words = 0;
+    let mut design_words = 0;
+    for (path, text) in tree.texts_ending(".md") {
+        if path.starts_with(DESIGN) {
+            design_words += hand_written_words(text);
+        } else if path.starts_with("docs/") {
+            book_words += hand_written_words(text);
+        }
+    }
+    let book = too_many_words("docs/", book_words, BOOK_WORDS_MAX);
+    let design = too_many_words(DESIGN, design_words, DESIGN_WORDS_MAX);
+    book.into_iter().chain(design).collect()
+}
+
+fn hand_written_words(page: &str) -> usize {
+    let head = page.split_once(GENERATED).map_or(page, |(head, _)| head);
+    head.split_whitespace().count()
+}
+
+fn too_many_words(folder: &str, words: usize, words_max: usize) -> Option<Finding> {
+    let what = format!("has {words} hand-written words, and may have {words_max}; {TOO_LONG}");
+    (words > words_max).then(|| Finding::of(folder, what))
 }
 
 /// Checks that each page exists that a message, an alert or a comment names, or that a release has named.
@@ -81,13 +138,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_unlisted_page_and_a_long_one_are_found() {
-        let long = "word ".repeat(WORDS_MAX + 1);
+    fn an_unlisted_page_and_a_listed_one_that_has_moved_are_found() {
         let tree = Tree::sample([
-            (CONTENTS, "- [A](build/a.md)\n- [B](reference/b.md)"),
-            ("docs/build/a.md", &long),
-            ("docs/reference/b.md", &long),
-            ("docs/reference/c.md", ""),
+            (CONTENTS, "- [A](build/a.md)\n- [B](build/b.md)"),
+            ("docs/build/a.md", ""),
+            ("docs/build/b.md", MOVED),
+            ("docs/build/c.md", ""),
             ("docs/design/d.md", ""),
             ("docs/e.md", MOVED),
         ]);
@@ -95,10 +151,34 @@ mod tests {
         assert_eq!(
             found,
             [
-                &format!("docs/build/a.md: has 1501 words, and may have 1500; {TOO_LONG}"),
-                "docs/reference/c.md: add the page to docs/SUMMARY.md"
+                "docs/build/b.md: has moved; remove it from docs/SUMMARY.md",
+                "docs/build/c.md: add the page to docs/SUMMARY.md"
             ]
         );
+    }
+
+    #[test]
+    fn the_words_of_all_pages_count_together_and_generated_ones_do_not() {
+        let book = "word ".repeat(BOOK_WORDS_MAX - 1);
+        let design = "word ".repeat(DESIGN_WORDS_MAX);
+        let found = |head: &str, note: &str| {
+            let tree = Tree::sample([
+                ("docs/build/a.md", book.as_str()),
+                ("docs/reference/b.md", &format!("{head}\n{GENERATED}a.rs -->\nmany more words")),
+                ("docs/design/c.md", &design),
+                ("docs/design/d.md", note),
+                ("README.md", "other words"),
+            ]);
+            the_manual_stays_short(&tree)
+        };
+        let over = |folder, max: usize| {
+            let words = max + 1;
+            let what = format!("has {words} hand-written words, and may have {max}; {TOO_LONG}");
+            Finding::of(folder, what)
+        };
+        assert_eq!(found("one", ""), []);
+        assert_eq!(found("one two", ""), [over("docs/", BOOK_WORDS_MAX)]);
+        assert_eq!(found("one", "one"), [over(DESIGN, DESIGN_WORDS_MAX)]);
     }
 
     #[test]

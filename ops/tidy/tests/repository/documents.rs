@@ -4,7 +4,7 @@ use tombolo_generated::{assert_current, table};
 use tombolo_tidy::{
     Tree, folders_are_on_the_map, limits_pages, links_lead_somewhere, named_pages_exist,
     releases_go_by_number, report, the_manual_is_a_book, the_manual_names_no_release,
-    top_level_is_known,
+    the_manual_stays_short, top_level_is_known,
 };
 
 #[test]
@@ -40,8 +40,14 @@ fn each_limits_page_is_generated() {
 }
 
 #[test]
-fn every_page_is_in_the_contents_and_those_for_reading_are_short() {
+fn every_page_is_in_the_contents() {
     let found = the_manual_is_a_book(&Tree::of_this_repository().unwrap());
+    assert!(found.is_empty(), "{}", report(&found));
+}
+
+#[test]
+fn the_hand_written_words_of_the_manual_are_bounded() {
+    let found = the_manual_stays_short(&Tree::of_this_repository().unwrap());
     assert!(found.is_empty(), "{}", report(&found));
 }
 
