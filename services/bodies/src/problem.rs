@@ -31,7 +31,7 @@ pub struct ProblemBody {
     #[serde(default)]
     #[cfg_attr(feature = "openapi", schema(required))]
     pub outcome: Cow<'static, str>,
-    /// What to do, for people. It is missing where the detail says enough.
+    /// Advice for people. It is missing where the detail says enough.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remedy: Option<Cow<'static, str>>,
     /// The error's position in the body, in bytes.

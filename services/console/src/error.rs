@@ -77,7 +77,7 @@ impl Error {
         }
     }
 
-    /// What to do, if the region has said so.
+    /// The region's advice, if it gave any.
     pub(crate) fn remedy(&self) -> Option<&str> {
         match self {
             Self::Refused(problem) => problem.remedy.as_deref(),

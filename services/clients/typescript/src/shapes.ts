@@ -230,7 +230,7 @@ export interface Problem {
     detail: string;
     outcome: Outcome;
     retryable: boolean;
-    /** What to do, for people. It is missing where the detail says enough. */
+    /** Advice for people. It is missing where the detail says enough. */
     remedy?: string;
     index?: number;
     /** For `allowance_exhausted`: the share of each region. */

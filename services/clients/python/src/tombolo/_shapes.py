@@ -242,7 +242,7 @@ class Problem(TypedDict):
     detail: str
     outcome: Outcome
     retryable: bool
-    # What to do, for people. It is missing where the detail says enough.
+    # Advice for people. It is missing where the detail says enough.
     remedy: NotRequired[str]
     index: NotRequired[int]
     # For `allowance_exhausted`: the share of each region.
