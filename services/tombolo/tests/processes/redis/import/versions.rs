@@ -8,7 +8,7 @@ use crate::support::RespClient;
 const OLDEST: &str = "redis-server-6.2";
 const RECENT: &str = "redis-server-8.8";
 
-const MANUAL: &str = include_str!("../../../../../../docs/use-with/import-from-redis.md");
+const MANUAL: &str = include_str!("../../../../../../docs/use-with/redis-import.md");
 
 /// Writes a key of each type, and keys that are read in pieces. Returns their names.
 fn fill(redis: &mut RealRedis) -> [&'static str; 8] {
