@@ -134,7 +134,7 @@ fn a_space_takes_a_small_share_of_the_disk() {
 
 #[test]
 fn the_manual_gives_each_setting_that_names_a_region_a_meaning_in_spaces() {
-    let page = include_str!("../../../../docs/reference/space-settings.md");
+    let page = include_str!("../../../../docs/concepts/spaces.md");
     let (_, section) = page.split_once("### Settings that name a region").unwrap();
     let (section, _) = section.split_once("\n#").unwrap();
     let names_region = |setting: &tombolo_settings::SettingDoc| {
