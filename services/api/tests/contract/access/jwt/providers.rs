@@ -14,7 +14,7 @@ use super::{BASE64, Secured, SigningKey, publish};
 use crate::access::explain::{explain, is_allowed};
 
 const PAGE: &str = include_str!("../../../../../../docs/use-with/identity-providers.md");
-const RULES_PAGE: &str = include_str!("../../../../../../docs/build/rules.md");
+const RULES_PAGE: &str = include_str!("../../../../../../docs/build/users.md");
 const USER: &str = "7d1c0a52-3f4e-4b6a-9c1d-2e8f5a6b7c90";
 
 // The statuses of a read and a write of the user's own item.
