@@ -1,4 +1,4 @@
-//! Follows docs/operating/lost-machine.md, with `SeaweedFS` as the bucket.
+//! Follows docs/operating/restore.md, with `SeaweedFS` as the bucket.
 
 use std::fs;
 use std::path::Path;
