@@ -105,11 +105,15 @@ fn the_first_matching_line_of_a_passfile_has_the_password() {
 }
 
 #[test]
-fn the_manual_names_every_parameter_and_variable() {
-    let page = include_str!("../../../../docs/reference/postgres.md");
+fn a_bad_value_of_any_parameter_or_variable_is_reported_by_its_name() {
     for &(name, variable, _) in parameters::PARAMETERS {
-        for word in variable.into_iter().chain([name]) {
-            assert!(page.contains(&format!("`{word}`")), "{word}");
-        }
+        let error = options(&format!("h?{name}=%00"), "").unwrap_err().to_string();
+        assert!(error.starts_with(&format!("{name} ")), "{error}");
+        let Some(variable) = variable else { continue };
+        let fault = match options("", &format!("{variable}=\0")) {
+            Ok(options) => options.warnings[0].to_string(),
+            Err(error) => error.to_string(),
+        };
+        assert!(fault.starts_with(&format!("{variable} ")), "{fault}");
     }
 }
