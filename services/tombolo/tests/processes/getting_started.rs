@@ -1,4 +1,4 @@
-//! The failover of the demo's page works as it is written, and so do the commands that the demo suggests.
+//! The failover of the quick start works as it is written, and so do the commands that the demo suggests.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -9,7 +9,7 @@ use tombolo_harness::without_settings;
 
 use crate::support::{CliRun, RunningDemo, base_port, eventually, is_gone, tombolo};
 
-const PAGE: &str = include_str!("../../../../docs/start/demo.md");
+const PAGE: &str = include_str!("../../../../docs/start/quick-start.md");
 
 const REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
 
