@@ -5,6 +5,28 @@ use tombolo_settings::{MEMORY_BYTES_MIN, Origin};
 
 use crate::load;
 
+/// The shares of six bounds. Sizes are in MiB. The manual shows some of these rows.
+const SHARES: &str = "
+| `region.memory_bytes_max` | 192 | 256 | 512 | 1024 | 2048 | 4096 |
+| `state.cache_bytes` | 6 | 8 | 16 | 32 | 64 | 64 |
+| `overlay.seal_bytes` | 3 | 4 | 8 | 16 | 32 | 64 |
+| `overlay.recent_bytes_max` | 6 | 8 | 16 | 32 | 64 | 64 |
+| `overlay.collections_bytes_max` | 24 | 32 | 98 | 230 | 494 | 1024 |
+| `requests.idempotency_bytes_max` | 24 | 32 | 64 | 128 | 256 | 256 |
+| `http.connections_max` | 341 | 512 | 1194 | 2560 | 5290 | 10000 |
+| `changes.streams_max` | 170 | 256 | 597 | 1280 | 2645 | 5000 |
+| the budget of requests | 48 | 64 | 128 | 256 | 512 | 1024 |
+| the sum | 188 | 244 | 500 | 1014 | 2041 | 3857 |
+| bodies that are arriving | 6 | 8 | 16 | 32 | 64 | 128 |
+| long heads, and bodies that wait | 12 | 16 | 32 | 64 | 128 | 256 |
+| concurrent requests of HTTP connections | 12 | 16 | 32 | 64 | 128 | 256 |
+| `http.unsent_bytes_max` | 12 | 16 | 32 | 64 | 128 | 256 |
+| buffers of Redis clients | 16 | 21 | 42 | 85 | 170 | 341 |
+| `redis.string_bytes_max` | 1 | 2 | 4 | 5 | 5 | 5 |
+| rooms of editors | 24 | 32 | 64 | 128 | 256 | 512 |
+| `replication.held_back_bytes_max` | 24 | 24 | 32 | 64 | 128 | 256 |
+";
+
 fn fitted(more: &str, available_mib: usize) -> (Settings, Vec<&'static str>) {
     let mut settings = load(more, &[]).unwrap();
     let excessive = settings.fit_memory(Some(available_mib << 20));
@@ -59,17 +81,25 @@ fn a_given_setting_stays_and_is_named_if_it_does_not_fit() {
 }
 
 #[test]
-fn the_table_for_sizing_shows_every_share() {
+fn the_table_for_sizing_shows_true_shares() {
+    let manual = include_str!("../../../../docs/operating/sizing.md");
+    let start = manual.find("| `region.memory_bytes_max` |").unwrap();
+    let (table, _) = manual[start..].split_once("\n\n").unwrap();
+    for row in table.lines().filter(|row| !row.starts_with("|-")) {
+        let is_known = SHARES.trim().lines().any(|share| row.starts_with(share));
+        assert!(is_known, "wrong row: {row}");
+    }
+}
+
+#[test]
+fn every_share_follows_the_bound() {
     let columns = [192, 256, 512, 1_024, 2_048, 4_096].map(bounded);
     let assert_row = |name: &str, cell: &dyn Fn(&Settings) -> usize| {
         let row = format!(
             "| {name} | {} |",
             columns.each_ref().map(|it| cell(it).to_string()).join(" | ")
         );
-        assert!(
-            include_str!("../../../../docs/reference/memory.md").contains(&row),
-            "missing row: {row}"
-        );
+        assert!(SHARES.contains(&row), "missing row: {row}");
     };
     assert_row("`region.memory_bytes_max`", &|it| it.region.memory_bytes_max >> 20);
     assert_row("bodies that are arriving", &|it| it.memory_shares().arriving_bytes >> 20);

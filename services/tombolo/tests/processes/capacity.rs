@@ -14,6 +14,49 @@ use crate::support::{
     WAIT_TIMEOUT, eventually, item, listen_for_redis, noise, until,
 };
 
+/// Every resource, with the setting that gives its limit. The names are labels of metrics, so users rely on them.
+const RESOURCES: &[(&str, Option<&str>)] = &[
+    ("disk", None),
+    ("disk_inodes", None),
+    ("backup_space", Some("backup.keep")),
+    ("database_wraparound", None),
+    ("memory", Some("region.memory_bytes_max")),
+    ("open_files", None),
+    ("journal", Some("journal.journal_bytes_max")),
+    ("largest_item", Some("overlay.collections_bytes_max")),
+    ("largest_redis_collection", Some("items.redis_bytes_max")),
+    ("largest_set", Some("items.item_bytes_max")),
+    ("idempotency_keys", Some("requests.idempotency_bytes_max")),
+    ("transfer_spool", Some("replication.spool_bytes_max")),
+    ("version_vector", None),
+    ("quarantine", None),
+    ("tables", None),
+    ("indexes", None),
+    ("resolvers", None),
+    ("members", None),
+    ("unplanned_failovers", None),
+    ("tokens", None),
+    ("token_records", None),
+    ("api_connections", Some("http.connections_max")),
+    ("admin_connections", None),
+    ("feeds", Some("changes.streams_max")),
+    ("waiting_requests", Some("http.waiting_requests_max")),
+    ("arriving_bodies", Some("region.memory_bytes_max")),
+    ("decoded_requests", Some("region.memory_bytes_max")),
+    ("unsent_answers", Some("http.unsent_bytes_max")),
+    ("held_back_changes", Some("replication.held_back_bytes_max")),
+    ("unconfirmed_writes", None),
+    ("audit_queue", None),
+    ("editor_sockets", Some("http.connections_max")),
+    ("editor_rooms", None),
+    ("editor_memory", Some("region.memory_bytes_max")),
+    ("redis_memory", Some("region.memory_bytes_max")),
+    ("redis_blocked_keys", None),
+    ("redis_patterns", None),
+    ("redis_waiting_messages", None),
+    ("redis_waiting_bytes", None),
+];
+
 fn capacity(region: &LocalRegion) -> Value {
     region.call_admin("GET", "/v1/capacity").expect(200)
 }
@@ -30,7 +73,7 @@ fn used(region: &LocalRegion, name: &str) -> u64 {
 }
 
 #[test]
-fn the_manual_and_the_metrics_list_every_resource() {
+fn the_report_and_the_metrics_list_every_resource() {
     let backups = tempfile::tempdir().unwrap();
     let cluster = start_alone(&|settings| {
         settings.backup.directory = backups.path().to_str().unwrap().parse().unwrap();
@@ -40,26 +83,32 @@ fn the_manual_and_the_metrics_list_every_resource() {
     let settings = a.call_admin("GET", "/v1/settings").expect(200);
     let settings = settings["settings"].as_array().unwrap();
 
+    let report = capacity(a);
     let mut reported = BTreeSet::new();
-    for resource in capacity(a)["resources"].as_array().unwrap() {
+    for resource in report["resources"].as_array().unwrap() {
         let name = resource["name"].as_str().unwrap();
         assert!(a.metric(&format!("tombolo_capacity_used_ratio{{resource=\"{name}\"}}")) >= 0.0);
         assert!(resource["remedy"].as_str().unwrap().ends_with('.'), "{resource}");
-        let setting = resource["setting"].as_str().map_or("none".to_owned(), |key| {
+        let setting = resource["setting"].as_str();
+        if let Some(key) = setting {
             assert!(settings.iter().any(|setting| setting["key"] == key), "{resource}");
-            format!("`{key}`")
-        });
-        assert!(reported.insert(format!("| `{name}` | {setting}")), "{name} is reported twice");
+        }
+        assert!(reported.insert((name, setting)), "{name} is reported twice");
     }
     // Some file systems have no limit on inodes.
-    reported.insert("| `disk_inodes` | none".to_owned());
+    reported.insert(("disk_inodes", None));
     // A test on PostgreSQL fills this one.
-    reported.insert("| `database_wraparound` | none".to_owned());
-    let manual = include_str!("../../../../docs/reference/capacity.md");
-    let section = manual.split("\n## ").find(|section| section.starts_with("Resources")).unwrap();
-    let rows = section.lines().filter(|line| line.starts_with("| `"));
-    let listed = rows.map(|row| row.split(" | ").take(2).collect::<Vec<_>>().join(" | "));
-    assert_eq!(listed.collect::<BTreeSet<_>>(), reported);
+    reported.insert(("database_wraparound", None));
+    assert_eq!(reported, RESOURCES.iter().copied().collect::<BTreeSet<_>>());
+
+    let manual = include_str!("../../../../docs/operating/sizing.md");
+    let (_, table) = manual.split_once("| resource | at the limit |").unwrap();
+    let (table, _) = table.split_once("\n\n").unwrap();
+    for cell in table.lines().filter_map(|row| row.split('|').nth(1)) {
+        for name in cell.split('`').skip(1).step_by(2) {
+            assert!(reported.iter().any(|(known, _)| *known == name), "the manual names {name}");
+        }
+    }
 }
 
 #[test]
