@@ -1,4 +1,4 @@
-//! The tracer records writes with the OpenTelemetry SDK. `docs/reference/traces.md` lists the spans.
+//! The tracer records writes with the OpenTelemetry SDK. `docs/operating/monitoring.md` lists the spans.
 //!
 //! ```text
 //!  request, ship and apply spans ─▶ queue (the SDK's batches) ─▶ exporter ─ OTLP/HTTP ─▶ collector
@@ -6,6 +6,9 @@
 //!
 //! Without a collector the SDK is not started, and a write reads no header and creates no span. With one, no
 //! write waits for it: spans that cannot be queued or delivered are dropped and counted.
+//!
+//! A forwarded write has two request spans. The child belongs to the deciding region, and has the steps and the `ship`
+//! spans. It has no method, route or URL, because regions forward a write without its HTTP form.
 
 mod backoff;
 mod config;

@@ -47,7 +47,7 @@ fn every_metric_in_rules_dashboards_and_pages_exists() {
     for file in &dashboards {
         serde_json::from_str::<serde_json::Value>(&read(file)).expect(file);
     }
-    let others = [RULES, "docs/reference/traces.md"].map(str::to_owned);
+    let others = [RULES, "docs/operating/monitoring.md"].map(str::to_owned);
     for file in dashboards.into_iter().chain(files("docs/alerts")).chain(others) {
         for word in read(&file).split(|c: char| !c.is_ascii_alphanumeric() && c != '_') {
             assert!(!word.starts_with("tombolo_") || series.contains(word), "{file} names {word}");
