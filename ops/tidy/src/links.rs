@@ -22,10 +22,12 @@ fn exists(tree: &Tree, from: &str, target: &str) -> bool {
     let (file, heading) = target.split_once('#').unwrap_or((target, ""));
     let file = if file.is_empty() { Some(from.to_owned()) } else { resolve(from, file) };
     let Some(file) = file.filter(|file| tree.has(file)) else { return false };
-    if heading.is_empty() || file.strip_suffix(".md").is_none() {
-        return true;
-    }
-    prose_lines(tree.text(&file).unwrap_or_default())
+    heading.is_empty() || file.strip_suffix(".md").is_none() || has_heading(tree, &file, heading)
+}
+
+/// Returns true if `heading` is the anchor of a heading in the document `file`.
+pub(crate) fn has_heading(tree: &Tree, file: &str, heading: &str) -> bool {
+    prose_lines(tree.text(file).unwrap_or_default())
         .filter(|(_, line)| line.starts_with('#'))
         .any(|(_, line)| anchor(line) == heading)
 }

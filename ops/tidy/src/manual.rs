@@ -1,5 +1,6 @@
 //! Checks that the manual stays a short book: each page is in its contents, and its words are bounded as a whole.
 
+use crate::links::has_heading;
 use crate::{Finding, Tree};
 
 const CONTENTS: &str = "docs/SUMMARY.md";
@@ -108,7 +109,7 @@ fn too_many_words(folder: &str, words: usize, words_max: usize) -> Option<Findin
     (words > words_max).then(|| Finding::of(folder, what))
 }
 
-/// Checks that each page exists that a message, an alert or a comment names, or that a release has named.
+/// Checks that each page and heading exists that a message, an alert or a comment names, or that a release has named.
 pub fn named_pages_exist(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for page in RELEASED.map(|page| format!("docs/{page}")) {
@@ -119,18 +120,24 @@ pub fn named_pages_exist(tree: &Tree) -> Vec<Finding> {
     // The tests of this crate name pages that do not exist.
     for (path, text) in tree.texts().filter(|(path, _)| !path.starts_with("ops/tidy/src/")) {
         for (line, number) in text.lines().zip(1..) {
-            for page in named_pages(line).filter(|page| !tree.has(page)) {
-                findings.push(Finding::at(path, number, format!("there is no page {page}")));
+            for (page, heading) in named_pages(line) {
+                if !tree.has(page) {
+                    findings.push(Finding::at(path, number, format!("there is no page {page}")));
+                } else if !heading.is_empty() && !has_heading(tree, page, heading) {
+                    findings.push(Finding::at(path, number, format!("{page} lacks #{heading}")));
+                }
             }
         }
     }
     findings
 }
 
-fn named_pages(line: &str) -> impl Iterator<Item = &str> {
-    let words = line.split(|c: char| !c.is_ascii_alphanumeric() && !"/.-_".contains(c));
-    let paths = words.map(|word| word.trim_end_matches('.'));
-    paths.filter(|path| path.starts_with("docs/") && path.strip_suffix(".md").is_some())
+/// Returns each page that `line` names, with its heading. The heading may be empty.
+fn named_pages(line: &str) -> impl Iterator<Item = (&str, &str)> {
+    let words = line.split(|c: char| !c.is_ascii_alphanumeric() && !"/.-_#".contains(c));
+    let targets = words.map(|word| word.trim_end_matches('.'));
+    let places = targets.map(|target| target.split_once('#').unwrap_or((target, "")));
+    places.filter(|(page, _)| page.starts_with("docs/") && page.strip_suffix(".md").is_some())
 }
 
 #[cfg(test)]
@@ -194,5 +201,15 @@ mod tests {
             Finding::of("docs/agreement.md", "is missing, but a release names it")
         );
         assert_eq!(found.last(), Some(&Finding::at("a.rs", 2, "there is no page docs/gone.md")));
+    }
+
+    #[test]
+    fn a_missing_heading_is_found_in_a_message() {
+        let tree = Tree::sample([
+            ("docs/a.md", "## Add a node"),
+            ("a.rs", "\"See docs/a.md#add-a-node.\"\n\"See docs/a.md#gone.\""),
+        ]);
+        let found = named_pages_exist(&tree);
+        assert_eq!(found[RELEASED.len()..], [Finding::at("a.rs", 2, "docs/a.md lacks #gone")]);
     }
 }

@@ -1,4 +1,4 @@
-"""The shop keeps profiles, logins, carts, stock and orders. docs/build/shop.md explains it."""
+"""The shop keeps profiles, logins, carts, stock and orders. services/clients/shop/README.md explains it."""
 
 import hashlib
 import secrets

@@ -27,7 +27,7 @@ pub(crate) fn of_disk(free_bytes: u64, total_bytes: u64) -> CapacityResourceBody
         unit: CapacityUnit::Bytes,
         setting: None,
         remedy: "Enlarge the disk, or delete files outside the data directory; see \
-                 docs/operating/full-disk.md."
+                 docs/operating/disks.md#free-a-full-disk."
             .into(),
         level: if free_bytes < total_bytes / FREE_DIVISOR {
             CapacityLevel::Warning

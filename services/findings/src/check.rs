@@ -35,7 +35,7 @@ macro_rules! checks {
 
 checks! {
     Agreement("agreement")
-        running: "no majority or no coordinator in the [agreement](agreement.md), the consensus group; a space of two \
+        running: "no majority or no coordinator in the [agreement](../operating/members.md#consensus-the-raft-group), the consensus group; a space of two \
             regions without a witness"
         stopped: ""
     Backups("backups")
@@ -47,12 +47,11 @@ checks! {
         stopped: ""
     Capacity("capacity")
         running: "a resource other than the disk and the memory near its limit; refusals for lack \
-            of room; a member that stays away. See \
-            [Things that fill up](#things-that-fill-up)"
+            of room; a member that stays away"
         stopped: ""
     Certificates("certificates")
         running: "a certificate that has expired, or has under 60 days left; a short-lived one has \
-            [less notice](tls.md#expiry)"
+            [less notice](../operating/tls.md#renew-a-certificate)"
         stopped: "the same; a missing file; a wrong name, key or CA"
     Clocks("clocks")
         running: "a clock that is off by more than `leader.clock_skew_ms_max`, and whose it is"
@@ -60,7 +59,7 @@ checks! {
     Database("database")
         running: ""
         stopped: "a database in `storage.url` that a node could not use, or that [lacks the \
-            data](../operating/pg-restore.md#an-empty-database) that the node knows of. The check creates \
+            data](../operating/postgres.md#an-empty-database) that the node knows of. The check creates \
             nothing, and reads no items"
     Directory("directory")
         running: ""
@@ -75,18 +74,18 @@ checks! {
             twice, or content that expired too early"
         stopped: ""
     Losses("losses")
-        running: "an event of the last seven days that [may have lost acknowledged writes](losses.md)"
+        running: "an event of the last seven days that [may have lost acknowledged writes](../concepts/guarantees.md#the-record-of-losses)"
         stopped: ""
     Memory("memory")
         running: "memory near its limit"
         stopped: ""
     Nodes("nodes")
-        running: "a region in a database with only one [node](nodes.md); a node that runs another \
+        running: "a region in a database with only one [node](../operating/postgres.md#add-a-node); a node that runs another \
             release, has the lease holder's address, or serves no reads"
         stopped: ""
     Reachability("reachability")
         running: "a region or witness that nobody reaches; a cut link; a link that works in one \
-            direction only; an open [circuit breaker](breakers.md); a connected region that \
+            direction only; an open [circuit breaker](../concepts/replication.md#circuit-breakers); a connected region that \
             sends no report"
         stopped: "a peer whose replication port this machine cannot dial"
     Redis("redis")
@@ -119,9 +118,9 @@ checks! {
         stopped: "a copy that is not erased yet; a directory in `spaces` that the region does not \
             list"
     Tables("tables")
-        running: "a table that [has lost its home or followers](#a-lost-home), or has fewer copies \
-            than usual; [two tables of one name](tables.md#two-tables-of-one-name); as a notice, a \
-            table that is away from its [declared home](failover.md#the-declared-home). \
+        running: "a table that has lost its leader or followers, or has fewer copies \
+            than usual; [two tables of one name](../concepts/data-types.md#two-tables-of-one-name); as a notice, a \
+            table that is away from its [declared home](../operating/failover.md#move-the-leaders-back). \
             While the asked region reaches all others, also a table that would \
             stop with the loss of one region: through a home without automatic failover, \
             `sync`, a quorum of all, too few voters or a single copy"

@@ -1,7 +1,7 @@
 //! The effects of a broken link on this region's clients, by the strategy of each table.
 //!
 //! Changes, their acknowledgements and forwarded requests are relayed around a cut. Quorum
-//! probes need a direct link (`docs/reference/strategies.md`).
+//! probes need a direct link (`docs/concepts/replication.md`).
 
 use std::collections::{BTreeMap, BTreeSet};
 

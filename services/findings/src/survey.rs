@@ -89,7 +89,7 @@ fn missing_backups(default: &ClusterStatus, space: &ClusterStatus) -> Option<Fin
         Check::Backups,
         format!("{lack}, and the backups of default do not include it"),
         format!(
-            "Set {key} under [spaces.NAME] in one of its regions; see docs/reference/space-settings.md."
+            "Set {key} under [spaces.NAME] in one of its regions; see docs/concepts/spaces.md#settings-of-a-space."
         ),
     ))
 }

@@ -62,7 +62,7 @@ fn warn_of_expiries(tls: &Tls, warned: &mut Vec<(CertificateExpiry, Instant)>) {
             tracing::warn!(
                 certificate = expiry.certificate,
                 days_left = expiry.days_left().round(),
-                "a certificate expires soon or has expired; see docs/operating/rotate-certificates.md"
+                "a certificate expires soon or has expired; see docs/operating/tls.md"
             );
             warned.push((expiry, Instant::now()));
         }

@@ -97,7 +97,7 @@ pub(crate) enum CliCommand {
     /// Run a throwaway cluster for the test fixtures of the clients.
     ///
     /// It reads its options and then commands from standard input, as lines of JSON. At the end of the input it
-    /// kills the regions and deletes their data. See docs/reference/test-cluster.md.
+    /// kills the regions and deletes their data. See docs/build/testing.md#other-languages.
     #[command(args = ClientArgs::hidden_except(&[]))]
     TestCluster,
     #[command(args = ClientArgs::hidden_except(&["output"]))]

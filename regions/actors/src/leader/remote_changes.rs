@@ -62,7 +62,7 @@ impl LeaderActor {
                     let detail = format!(
                         "{error}; keep the data directory of {sender}, which may hold writes that no \
                          other region has, and run `tombolo recover-fork` on it (see \
-                         docs/operating/forked-history.md)"
+                         docs/operating/disks.md#recover-a-forked-history)"
                     );
                     return self.reject((dot, sender), code, detail, ctx);
                 }

@@ -117,7 +117,7 @@ pub enum ForkRecoveryError {
     #[error(
         "the histories diverge between changes {from} and {to}, but the log of {peer} or of this region \
          no longer reaches back that far; list the directory's writes with `tombolo export-unshipped`, keep \
-         it, and start the region on an empty one (see docs/reference/disks.md)"
+         it, and start the region on an empty one (see docs/operating/disks.md)"
     )]
     LogTooShort {
         /// The peer with the other history.
@@ -166,7 +166,8 @@ pub enum ForkRecoveryError {
     /// An earlier attempt was interrupted.
     #[error(
         "{} is left over from an interrupted recovery; if it has no `identity` file, remove it; otherwise \
-         it is the old data directory: start the region, and see docs/operating/forked-history.md for the \
+         it is the old data directory: start the region, and see \
+         docs/operating/disks.md#recover-a-forked-history for the \
          writes that were left out",
         path.display()
     )]

@@ -44,7 +44,8 @@ impl NodeMemory {
         } else {
             format!(
                 "restore the data with pg_restore or `tombolo restore{space}`, or accept an empty region with \
-                 `tombolo storage-init --config FILE{space}` (see docs/operating/pg-restore.md)"
+                 `tombolo storage-init --config FILE{space}` (see \
+                 docs/operating/postgres.md#restore-with-pg_dump-and-pg_restore)"
             )
         };
         Self { known, has_seen_restore: false, ways_out }

@@ -215,7 +215,7 @@ class Examples(unittest.TestCase):
 
     def test_each_excerpt_is_in_its_application(self):
         for page, folder in APPLICATIONS.items():
-            code = "".join(path.read_text() for path in folder.iterdir() if path.is_file())
+            code = "".join(path.read_text() for path in folder.iterdir() if path.is_file() and path != page)
             excerpts = blocks(page, "(?:python|js|json|toml)")
             self.assertTrue(excerpts)
             for excerpt in excerpts:

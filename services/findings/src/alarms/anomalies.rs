@@ -48,7 +48,7 @@ pub(super) fn alarm(status: &ClusterStatus) -> Option<Finding> {
         ..Finding::warning(
             Check::Items,
             facts.collect::<Vec<_>>().join("; "),
-            "`GET /v1/region` lists all anomalies; see docs/reference/anomalies.md. This finding ends \
+            "`GET /v1/region` lists all anomalies; see docs/build/retries.md#anomalies. This finding ends \
              `requests.idempotency_ttl_s` after the last one, also if you correct them. Write expired \
              content again, and correct each double unless its item was deleted or replaced since.",
         )

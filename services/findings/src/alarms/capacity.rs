@@ -144,7 +144,7 @@ fn of_feed(name: &str, feed: &FeedBody) -> Option<Finding> {
     let advice = format!(
         "At this rate the retention needs {}. Raise changes.bytes_max to {needed}, and \
          journal.journal_bytes_max to twice that, if the disk has the room. Otherwise lower \
-         changes.retention_s to the longest pause of a reader; see docs/reference/change-feed.md.",
+         changes.retention_s to the longest pause of a reader; see docs/build/live.md#how-far-back-the-feed-reaches.",
         format::bytes(needed)
     );
     Some(Finding {

@@ -41,7 +41,7 @@ fn of_clock(suspects: &[String], problem: &str) -> Finding {
             Check::Clocks,
             problem.to_owned(),
             "Synchronize the machines' clocks with NTP. No region needs a restart; see \
-             docs/operating/wrong-clock.md.",
+             docs/operating/troubleshooting.md#a-wrong-clock.",
         )
     }
 }

@@ -118,7 +118,7 @@ pub(crate) fn is_fit(region: &RegionBody) -> bool {
     region.is_member && !region.catching_up && region.impairment.is_none()
 }
 
-/// Returns true if the regions that are left may all lack an acknowledged write (`docs/reference/failover.md`).
+/// Returns true if the regions that are left may all lack an acknowledged write (`docs/operating/failover.md`).
 fn needs_force(status: &ClusterStatus, table: &TableBody) -> bool {
     let StrategyBody::LeaderFollower { acks, followers, .. } = &table.strategy else {
         return false;

@@ -37,7 +37,8 @@ fn alarm(loss: &LossBody) -> Finding {
             Check::Losses,
             loss.to_string(),
             "Check your application's records from before that time. `tombolo members` shows the \
-             last known changes. This finding ends after seven days; see docs/reference/losses.md.",
+             last known changes. This finding ends after seven days; see \
+             docs/concepts/guarantees.md#the-record-of-losses.",
         )
     }
 }

@@ -63,7 +63,7 @@ fn stopping_writes(name: &str, region: &RegionBody) -> Vec<Finding> {
                 Check::Space,
                 format!("the disk of {name} is full, so it refuses writes"),
                 "Enlarge the disk, or delete files outside the data directory. Writes then resume; \
-                 see docs/operating/full-disk.md.",
+                 see docs/operating/disks.md#free-a-full-disk.",
             )
         });
     }
@@ -103,7 +103,7 @@ fn writes_refused(name: &str) -> Finding {
             Check::Region,
             format!("{name} runs on a forked or outdated copy of its data, and takes no writes"),
             "Stop it, keep its data directory, and run `tombolo recover-fork --config FILE` (for a \
-             space, with --space); see docs/operating/forked-history.md.",
+             space, with --space); see docs/operating/disks.md#recover-a-forked-history.",
         )
     }
 }
@@ -135,7 +135,7 @@ pub fn removed(name: &str) -> Finding {
             format!("{name} was removed from its cluster, and takes no writes"),
             "Send its clients to a member. `tombolo export-unshipped` on its directory saves its \
              unshipped writes. To use it again, add it with an empty directory; see \
-             docs/operating/add-a-region.md.",
+             docs/operating/members.md#add-a-region.",
         )
     }
 }
@@ -148,7 +148,7 @@ fn out_of_descriptors(name: &str) -> Finding {
         ..Finding::error(
             Check::Region,
             format!("{name} has no file descriptors left"),
-            "Raise its limit of open files; see docs/reference/connections.md.",
+            "Raise its limit of open files; see docs/build/rest.md#connections-and-open-files.",
         )
     }
 }
@@ -176,7 +176,7 @@ fn recovery_pending(name: &str) -> Finding {
             Check::Region,
             format!("{name} has not applied all writes that `tombolo recover-fork` has saved"),
             "Keep its old data directory, and start its peers. If this lasts, they have lost changes \
-             that those writes need; see docs/operating/forked-history.md.",
+             that those writes need; see docs/operating/disks.md#recover-a-forked-history.",
         )
     }
 }

@@ -15,7 +15,7 @@ const NOTICE_DAYS: f64 = 60.0;
 
 /// The remedy for a region's own certificate.
 pub const RENEW: &str =
-    "Issue a new one with `tombolo certs issue`; see docs/operating/rotate-certificates.md.";
+    "Issue a new one with `tombolo certs issue`; see docs/operating/tls.md#renew-a-certificate.";
 
 /// An old report counts too, because an expired certificate may be the reason why no newer one comes.
 pub(super) fn alarms(report: &RegionReport) -> Vec<Finding> {
@@ -70,7 +70,7 @@ pub fn unprotected<T: Borrow<str>>(name: &str, listeners: &[T]) -> Option<Findin
         ..Finding::warning(
             Check::Security,
             format!("{name} listens beyond loopback without protection: {}", format::list(listeners)),
-            "Turn on TLS and tokens, or listen on loopback only; see docs/operating/turn-on-tls.md.",
+            "Turn on TLS and tokens, or listen on loopback only; see docs/operating/tls.md#turn-on-tls.",
         )
     })
 }
@@ -83,11 +83,11 @@ pub fn expiring(name: &str, certificates: &[CertificateBody]) -> Option<Finding>
     let advice = match first.name.as_str() {
         "authority" => {
             "It is the authority in tls.ca_file. Replace it in all regions and clients; see \
-             docs/operating/rotate-certificates.md."
+             docs/operating/tls.md."
         }
         "https" => {
             "It is the one that clients see. Renew it where it was issued, as with `tombolo certs \
-             issue`; see docs/operating/rotate-certificates.md."
+             issue`; see docs/operating/tls.md."
         }
         _ => RENEW,
     };

@@ -23,7 +23,7 @@ fn of_alias(status: &ClusterStatus, alias: &str, name: &str) -> Finding {
     let advice = format!(
         "Copy the items that you need into {name}; `{export}` prints them. Then run `{drop}`. If \
          you drop {name} instead, {alias} takes its name. See \
-         docs/reference/tables.md#two-tables-of-one-name."
+         docs/concepts/data-types.md#two-tables-of-one-name."
     );
     Finding {
         id: format!("alias-{alias}"),

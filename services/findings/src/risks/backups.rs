@@ -30,7 +30,7 @@ pub(super) fn check(status: &ClusterStatus) -> Vec<Finding> {
         let uptime = status.current().filter_map(|(_, region)| region.uptime()).max();
         let subject = format!("the {}", status.noun());
         let problem = overdue(&subject, age, uptime, OVERDUE);
-        let advice = "Set backup.interval_s in a region; see docs/operating/scheduled-backups.md.";
+        let advice = "Set backup.interval_s in a region; see docs/operating/backups.md#schedule-backups.";
         risks.extend(problem.map(|problem| Finding::warning(Check::Backups, problem, advice)));
     }
     risks.extend(old_placements(status));
@@ -53,7 +53,7 @@ fn other_histories(status: &ClusterStatus) -> Vec<Finding> {
         );
         let advice = "The region may have started without its data. If it still lacks that data, restore it. \
                       Otherwise remove these backups, or move them to another folder; see \
-                      docs/operating/lost-machine.md.";
+                      docs/operating/restore.md#after-an-empty-start.";
         risks.push(Finding::warning(Check::Backups, problem, advice));
     }
     risks
@@ -98,7 +98,7 @@ fn old_placements(status: &ClusterStatus) -> Vec<Finding> {
                  docs/alerts/backup-failed.md."
             }
             Some(_) if newest == Some(name) => {
-                "Take a new backup; see docs/operating/back-up-spaces.md."
+                "Take a new backup; see docs/operating/backups.md#back-up-spaces."
             }
             _ => continue,
         };

@@ -12,7 +12,7 @@ pub(super) fn check(region: &str, described: &RegionBody) -> Vec<Finding> {
     if others.is_empty() {
         warn(
             format!("{region} has only the node {}, so none can take over", holder.name),
-            "Start another node; see docs/reference/nodes.md.",
+            "Start another node; see docs/operating/postgres.md#add-a-node.",
         );
     }
     for node in others {

@@ -80,7 +80,7 @@ pub(super) fn check(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding
 
 fn page_on_additions(status: &ClusterStatus) -> &'static str {
     if status.is_default() {
-        "docs/operating/add-a-region.md"
+        "docs/operating/members.md#add-a-region"
     } else {
         "docs/operating/change-a-space.md"
     }
@@ -100,7 +100,7 @@ fn check_table(status: &ClusterStatus, table: &TableBody, voters: usize) -> Opti
     Some(match Weakness::of(&table.strategy, voters)? {
         Weakness::TooFewVoters { home } => risk(
             &format!("takes no writes if {home} is lost: one voter of two cannot fail it over"),
-            "Add a witness or a third region; see docs/reference/agreement.md.",
+            "Add a witness or a third region; see docs/operating/members.md#add-a-witness.",
         ),
         Weakness::SyncAcks => {
             let effect = "takes no writes if a follower is lost: sync waits for all";

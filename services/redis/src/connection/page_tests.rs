@@ -35,7 +35,7 @@ const OTHERS: [(&str, &str, &str); 16] = [
     (
         "Pub/sub",
         "pubsub",
-        "`NUMSUB` and `SHARDNUMSUB` [count all connected regions](redis-server.md#counting-subscribers). The other subcommands see this region.",
+        "`NUMSUB` and `SHARDNUMSUB` [count all connected regions](../use-with/redis-cache.md#pubsub). The other subcommands see this region.",
     ),
     (
         "Connection",
@@ -46,19 +46,19 @@ const OTHERS: [(&str, &str, &str); 16] = [
     (
         "Connection",
         "client",
-        "It [sees this region](redis-server.md#client), and lacks `PAUSE`, `UNPAUSE` and `NO-EVICT ON`.",
+        "It [sees this region](../use-with/redis-cache.md#watch-it), and lacks `PAUSE`, `UNPAUSE` and `NO-EVICT ON`.",
     ),
     ("Server", "wait", "It counts the other regions that hold the connection's writes on disk."),
-    ("Server", "info", "It has [the fields that are true here](redis-server.md#info)."),
+    ("Server", "info", "It has [the fields that are true here](../use-with/redis-cache.md#watch-it)."),
     (
         "Server",
         "config",
-        "It has `GET`, `SET` and `RESETSTAT`, for [a few parameters](redis-server.md#config).",
+        "It has `GET`, `SET` and `RESETSTAT`, for [a few parameters](../use-with/redis-cache.md#watch-it).",
     ),
     (
         "Server",
         "sentinel role",
-        "Every region [is a sentinel, and a master while it is ready](redis-server.md#sentinel).",
+        "Every region [is a sentinel, and a master while it is ready](../use-with/redis-queues.md#move-clients-with-sentinel).",
     ),
     ("Server", "command", "It has `COUNT`, `GETKEYS`, `INFO` and `LIST`."),
 ];

@@ -80,11 +80,11 @@ pub(super) fn with_advice(error: StartError, settings: &Settings) -> anyhow::Err
         ),
         StartError::Storage(error) if error.is_damage() && settings.space.is_some() => Some(
             "the directory is damaged or incomplete; keep it, and repair only this space \
-             (see docs/reference/space-settings.md)",
+             (see docs/concepts/spaces.md#repair-a-failed-space)",
         ),
         StartError::Storage(error) if error.is_damage() => Some(
             "the directory is damaged or incomplete; keep it, and restore the region from a backup \
-             or from its peers (see docs/reference/disks.md)",
+             or from its peers (see docs/operating/disks.md)",
         ),
         StartError::Storage(_) => Some("no damage was found, so do not delete the directory"),
         _ => return error.into(),

@@ -56,7 +56,7 @@ pub(super) fn run(
             }
             print_note(&format!(
                 "issued a certificate for {region} of cluster {}. A running cluster follows \
-                 docs/operating/turn-on-tls.md; a new one adds this to the region's settings:",
+                 docs/operating/tls.md#turn-on-tls; a new one adds this to the region's settings:",
                 authority.cluster()
             ));
             // A JSON string is a TOML string too.

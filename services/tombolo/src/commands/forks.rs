@@ -52,7 +52,7 @@ pub(super) fn recover(
     }
     let advice = format!(
         "Start the region. `tombolo export-unshipped --data-dir {}` shows the values of the writes that \
-         were not recovered (see docs/operating/forked-history.md).",
+         were not recovered (see docs/operating/disks.md#recover-a-forked-history).",
         recovery.old_directory.display()
     );
     Err(CliError::Advised { failure: Box::new(CliError::LeftOut), advice })

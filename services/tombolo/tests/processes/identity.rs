@@ -68,7 +68,7 @@ fn a_damaged_directory_is_reported_with_advice() {
     let reason = refused(&output);
     let what = format!("cannot start from the data directory {}", b.data_dir.display());
     assert!(reason.contains(&what) && reason.contains("keep it"), "{reason}");
-    assert!(reason.contains("docs/reference/disks.md") && !reason.contains("away"), "{reason}");
+    assert!(reason.contains("docs/operating/disks.md") && !reason.contains("away"), "{reason}");
 
     fs::write(b.data_dir.join("identity"), "format = 1000").unwrap();
     let output = serve(&b.settings_file, &[]);

@@ -69,7 +69,7 @@ pub(crate) fn finish_swap(data_dir: &Path, disk: &dyn Disk) -> Result<(), StartE
     tracing::warn!(
         old_directory = %old.display(),
         "`tombolo recover-fork` was interrupted before it listed the writes that it left out; moved the \
-         other spaces back; see docs/operating/forked-history.md"
+         other spaces back; see docs/operating/disks.md#recover-a-forked-history"
     );
     Ok(())
 }

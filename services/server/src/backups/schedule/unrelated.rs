@@ -31,7 +31,7 @@ impl Schedule {
                     tracing::warn!(
                         backups = found.join(", "),
                         "these backups belong to another history, and are never pruned; see \
-                         docs/operating/lost-machine.md"
+                         docs/operating/restore.md#after-an-empty-start"
                     );
                 }
                 region.maintenance().report_unrelated_backups(found);

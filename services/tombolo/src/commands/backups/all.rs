@@ -232,7 +232,7 @@ fn note_unlisted(
         } else {
             print_note(&format!(
                 "warning: the space {name} has a folder of backups, but the backup of default does not \
-                 list it; see docs/operating/back-up-spaces.md"
+                 list it; see docs/operating/restore.md#undo-a-dropped-space"
             ));
         }
     }

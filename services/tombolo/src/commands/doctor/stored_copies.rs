@@ -82,7 +82,8 @@ fn examine_copy(
         let missing = Finding::error(
             Check::Directory,
             format!("{} is missing", place.display()),
-            "At its start the region copies the space from another member. Without one, see docs/operating/back-up-spaces.md.",
+            "At its start the region copies the space from another member. Without one, see \
+             docs/operating/restore.md#restore-one-space.",
         );
         return Ok(Vec::from_iter((state == CopyState::Member).then_some(missing)));
     }

@@ -66,7 +66,7 @@ async fn summarize(transcript: &mut Transcript, rows: Vec<SummaryRow>) -> anyhow
     transcript.say(
         "Every result was right. A table chooses one strategy and one conflict rule, and a read chooses\n\
          its level. WRITE MS gives the write latency in Virginia, the leader, and then in Singapore. The last\n\
-         column assumes three regions. The page docs/concepts/strategies.md also covers lost disks.",
+         column assumes three regions. The page docs/concepts/guarantees.md also covers lost disks.",
     )?;
     let mut grid = Grid::new(["TERM", "SETTING", "WRITE MS", "WHEN A REGION IS CUT OFF"]);
     for SummaryRow { term, setting, write_latencies, in_a_cut } in rows {

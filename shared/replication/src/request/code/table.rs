@@ -26,10 +26,10 @@ error_codes! {
         remedy: "Percent-encode the name as UTF-8."
     BadTableName("bad_table_name", 400, NotApplied, Final, "Invalid table name")
         meaning: "The table's name is invalid.",
-        see: "Follow the [rules for names](tables.md)."
+        see: "Follow the [rules for names](../concepts/data-types.md)."
     BadKey("bad_key", 400, NotApplied, Final, "Invalid key")
         meaning: "The key is missing, too long or invalid.",
-        see: "See [keys](rest.md#keys)."
+        see: "See [keys](../build/rest.md#keys)."
     BadParameter("bad_parameter", 400, NotApplied, Final, "Invalid parameter")
         meaning: "A query parameter has an invalid value.",
         see: "Correct the parameter that `detail` names."
@@ -66,7 +66,7 @@ error_codes! {
         remedy: "Retry the request."
     BadEntry("bad_entry", 400, NotApplied, Final, "Invalid entry")
         meaning: "The list of a transaction, a batch or a read is malformed, or one of its entries is.",
-        see: "Correct the entry at `index`. See [several items](rest.md#several-items-at-once)."
+        see: "Correct the entry at `index`. See [several items](../build/rest.md#several-items-at-once)."
     TooManyEntries("too_many_entries", 422, NotApplied, Final, "Too many entries")
         meaning: "The request has more than 1,000 entries.",
         remedy: "Split the request into several."
@@ -82,11 +82,11 @@ error_codes! {
 
     ["Access"]
     TlsRequired("tls_required", 400, NotApplied, Final, "The port needs TLS")
-        meaning: "The request came in plain text to a listener that requires [TLS](tls.md).",
+        meaning: "The request came in plain text to a listener that requires [TLS](../operating/tls.md).",
         remedy: "Revoke any access token that the request carried: it crossed the network unencrypted.",
         see: "Use `https`."
     Unauthenticated("unauthenticated", 401, NotApplied, Final, "A valid token is needed")
-        meaning: "The [access token](tokens.md) or [JWT](jwt.md) is missing, invalid, expired or revoked.",
+        meaning: "The [access token](../operating/security.md#give-each-client-an-access-token) or [JWT](../build/users.md) is missing, invalid, expired or revoked.",
         remedy: "Send a valid token in the header `Authorization: Bearer TOKEN`.",
         see: "Without any, see [locked out](../operating/security.md#recover-a-lost-token)."
     Forbidden("forbidden", 403, NotApplied, Final, "The token does not allow this")
@@ -94,10 +94,10 @@ error_codes! {
         remedy: "Use a token that allows this call.",
         see: "`detail` names what is missing."
     RuleViolated("rule_violated", 403, NotApplied, Final, "The write breaks a rule")
-        meaning: "The JWT may write the key only under [conditions](jwt.md#conditions-on-writes), and the write meets none.",
+        meaning: "The JWT may write the key only under [conditions](../build/users.md#check-what-users-write), and the write meets none.",
         see: "Change the write. `detail` names the failed test."
     QuotaExceeded("quota_exceeded", 403, NotApplied, Final, "The quota is used up")
-        meaning: "The keys of this prefix have reached their [quota](quotas.md).",
+        meaning: "The keys of this prefix have reached their [quota](../build/users.md#limit-storage-with-quotas).",
         remedy: "Delete items, or have an operator raise the quota in the setting `jwt.quotas`."
     RateLimited("rate_limited", 429, NotApplied, Transient, "Too many requests")
         meaning: "The token has reached its [rate](limits/security.md), a user holds its [share of a pool](limits/security.md#shares-of-pools), or too many logins from this address have failed.",
@@ -122,25 +122,25 @@ error_codes! {
     ["Items and conflicts"]
     NoSuchItem("no_such_item", 404, NotApplied, Final, "Item not found")
         meaning: "This region has no item with that key.",
-        see: "If another region has just written it, read with that write's [session](read-levels.md#sessions)."
+        see: "If another region has just written it, read with that write's [session](../concepts/consistency.md#read-your-own-writes)."
     VersionMismatch("version_mismatch", 412, NotApplied, Final, "Precondition failed")
         meaning: "The `If-Match` or `If-None-Match` condition failed.",
         remedy: "Read the current state, and decide whether to write again."
     BadPatch("bad_patch", 400, NotApplied, Final, "Invalid patch")
         meaning: "The body of a `PATCH` is not a valid operation.",
-        see: "See the [operations of each type](tables.md)."
+        see: "See the [operations of each type](../concepts/data-types.md)."
     WrongTypeOperation("wrong_type_operation", 422, NotApplied, Final, "The table's type does not support the operation")
         meaning: "The table's data type, or the document's field, lacks this operation, or the field still holds a plain value.",
         remedy: "Use an operation that the type supports.",
-        see: "See the [operations of each type](tables.md), or [convert the value](documents.md#fields-that-are-declared-later)."
+        see: "See the [operations of each type](../concepts/data-types.md), or [convert the value](../build/documents.md#convert-older-values)."
     WrongValue("wrong_value", 422, NotApplied, Final, "Invalid value for the table's type")
         meaning: "The table's data type cannot hold this value.",
         see: "Send a value of that type."
     CounterOverflow("counter_overflow", 422, NotApplied, Final, "Counter overflow")
-        meaning: "The counter would leave its [range](tables.md#numbers).",
+        meaning: "The counter would leave its [range](../concepts/data-types.md#numbers).",
         remedy: "Use a smaller step."
     BelowFloor("below_floor", 409, NotApplied, Final, "The counter would go below its floor")
-        meaning: "Every region has answered, and the [bounded counter](bounded-counters.md#shares) has too little.",
+        meaning: "Every region has answered, and the [bounded counter](../concepts/data-types.md#shares) has too little.",
         remedy: "Take less, or increment the counter first."
     AllowanceExhausted("allowance_exhausted", 409, NotApplied, Transient, "The reachable shares are too small")
         meaning: "The rest of the bounded counter is in regions that do not answer. `shares` says how much is where.",
@@ -188,7 +188,7 @@ error_codes! {
         meaning: "The resolver keeps the restored value, as `max` and `min` do.",
         remedy: "Delete the item, and write the value that you want."
     Refused("refused", 422, NotApplied, Final, "Refused")
-        meaning: "No other code fits, as when the cluster has too many [incarnations](../operating/restart.md#incarnations).",
+        meaning: "No other code fits, as when the cluster has too many [incarnations](../operating/members.md#incarnations).",
         see: "Read `detail`."
 
     ["Indexes and the change feed"]
@@ -213,11 +213,11 @@ error_codes! {
     StaleReplica("stale_replica", 503, NotApplied, Transient, "The region's data is too stale for the request")
         meaning: "No reachable region is as fresh as the session or `max_staleness_ms` requires.",
         remedy: "Retry, allow a longer wait, or read at a weaker level.",
-        see: "`wait_ms` sets the wait. See the [read levels](read-levels.md)."
+        see: "`wait_ms` sets the wait. See the [read levels](../concepts/consistency.md#choose-a-read-level)."
     StrongNeedsHome("strong_needs_home", 422, NotApplied, Final, "The table has no home region")
         meaning: "A `strong` read or a failover needs a `leader_follower` table.",
         remedy: "Read at the level `quorum`, or give the table a home region.",
-        see: "See [change a strategy](strategies.md#change-a-strategy)."
+        see: "See [change a strategy](../concepts/strategies.md#change-a-strategy)."
     WriteConcernTooLarge("write_concern_too_large", 422, NotApplied, Final, "More regions requested than the cluster has")
         meaning: "`w` exceeds the number of regions.",
         see: "Lower `w`."
@@ -227,21 +227,21 @@ error_codes! {
     HomeUnavailable("home_unavailable", 503, NotApplied, Transient, "The table's home region is unavailable")
         meaning: "The table's home is unreachable, unconfirmed or still taking over.",
         remedy: "Retry. If it lasts, an operator must start the home region, or fail the table over.",
-        see: "Another region may still reach the home. See [failover](failover.md)."
+        see: "Another region may still reach the home. See [failover](../operating/failover.md)."
     QuorumUnavailable("quorum_unavailable", 503, NotApplied, Transient, "Quorum not reached")
         meaning: "Too few regions answered a read, or the read before a quorum write.",
         remedy: "Retry, or ask for fewer regions. If it lasts, an operator must bring the missing regions back.",
         see: "`r` sets the number, and `causes` has the reason for each region."
     ClaimUndecided("claim_undecided", 503, NotApplied, Transient, "No majority can check the global condition")
-        meaning: "A global claim reached no majority, or no leader of the [agreement](agreement.md), the consensus group. Or the key is taken, and a former leader that may hold a [rival claim](strategies.md#global-claims) is silent.",
+        meaning: "A global claim reached no majority, or no leader of the [agreement](../operating/members.md#consensus-the-raft-group), the consensus group. Or the key is taken, and a former leader that may hold a [rival claim](../concepts/strategies.md#unique-keys-global-claims) is silent.",
         remedy: "Retry when the missing regions are reachable.",
         see: "A claim needs a majority, and the region that `detail` names."
     WriteConcernUnmet("write_concern_unmet", 504, AppliedLocally | Unknown, Final, "Too few regions confirmed the write in time")
-        meaning: "Too few regions confirmed the write in time. It stays, unless a failover [voids](failover.md#void-writes) it. The outcome is `unknown` for quorum tables and claims.",
+        meaning: "Too few regions confirmed the write in time. It stays, unless a failover [voids](../operating/failover.md#discarded-writes) it. The outcome is `unknown` for quorum tables and claims.",
         remedy: "A plain retry can apply the write twice. Send such writes with an idempotency key, and retry with the same key.",
         see: "A retry with the same `Idempotency-Key` waits again."
     ForwardUnanswered("forward_unanswered", 504, Unknown, Final, "The forwarded request was not answered")
-        meaning: "The write was forwarded to another region or [node](nodes.md#failures), which did not answer.",
+        meaning: "The write was forwarded to another region or [node](../operating/postgres.md#failures), which did not answer.",
         remedy: "Read the item to learn the outcome. A retry is safe only with the same idempotency key."
 
     ["Tables"]
@@ -249,7 +249,7 @@ error_codes! {
         meaning: "The table does not exist.",
         remedy: "Check the name, or define the table."
     TableExists("table_exists", 409, NotApplied, Final, "The table exists with a different definition")
-        meaning: "A table of that name has a different definition. The answer lists the [differences](tables.md#differences).",
+        meaning: "A table of that name has a different definition. The answer lists the [differences](../build/documents.md#keep-the-definitions-with-your-code).",
         see: "Alter it with `PATCH` or `tombolo tables apply`, or choose another name."
     TooManyTables("too_many_tables", 422, NotApplied, Final, "Too many tables")
         meaning: "The cluster has its maximum of tables.",
@@ -260,7 +260,7 @@ error_codes! {
     FixedMember("fixed_member", 422, NotApplied, Final, "The field cannot be changed")
         meaning: "That field of a table, such as its type or a declaration, cannot be changed.",
         remedy: "Define a new table, and copy the items into it.",
-        see: "See [loading files](files.md)."
+        see: "See [loading files](../use-with/migrate.md)."
     ResolverMismatch("resolver_mismatch", 422, NotApplied, Final, "The table's type does not support the resolver")
         meaning: "The resolver belongs to another data type.",
         see: "Use one that `detail` lists."
@@ -275,12 +275,12 @@ error_codes! {
         see: "Compare it with `tombolo members`."
     StrategyMismatch("strategy_mismatch", 422, NotApplied, Final, "Invalid strategy for this request")
         meaning: "An option is out of range, or does not fit the table's strategy or type. The tables of a transaction do not share a strategy or a group.",
-        see: "See [strategies](strategies.md)."
+        see: "See [strategies](../concepts/strategies.md)."
     BadHome("bad_home", 400, NotApplied, Final, "Invalid failover request")
         meaning: "The body of a failover is malformed.",
-        see: "See [its fields](failover.md#over-http)."
+        see: "See [its fields](../operating/failover.md#move-a-leader-for-maintenance)."
     BadResolver("bad_resolver", 422, NotApplied, Final, "Invalid resolver")
-        meaning: "The name or the source of a [custom resolver](custom-resolvers.md) is invalid.",
+        meaning: "The name or the source of a [custom resolver](../concepts/conflicts.md#write-a-custom-resolver) is invalid.",
         see: "Correct the source at `line`."
     NoSuchResolver("no_such_resolver", 422 | 404, NotApplied, Final, "Resolver not found")
         meaning: "No custom resolver has the name in the path (404), or the name in `function` (422).",
@@ -311,10 +311,10 @@ error_codes! {
         see: "Compare it with `tombolo spaces`."
     BadSpace("bad_space", 400, NotApplied, Final, "Invalid space")
         meaning: "The name or the body is malformed, or the call would change `default`.",
-        see: "See [the fields](space-settings.md#create-or-change-a-space)."
+        see: "See [the fields](../concepts/spaces.md#create-a-space)."
     SpaceConflict("space_conflict", 409, NotApplied, Final, "A space needs another step first")
         meaning: "The change would leave a space without its data, names a region that is still leaving, or removes a member that a space needs.",
-        see: "Take the step that `detail` names. See [the rules](space-settings.md#rules)."
+        see: "Take the step that `detail` names. See [the rules](../operating/change-a-space.md#remove-a-region-from-a-space)."
     TooManySpaces("too_many_spaces", 422, NotApplied, Final, "Too many spaces")
         meaning: "The cluster has its maximum of spaces, or the region's memory bound or its open files allow no more.",
         see: "Drop a space, or do what `detail` names."
@@ -325,7 +325,7 @@ error_codes! {
         see: "Correct what `detail` names."
     MemberExists("member_exists", 409, NotApplied, Final, "The member exists with a different address")
         meaning: "The region is a member with another address.",
-        see: "See [changing an address](../operating/restart.md#change-a-regions-address)."
+        see: "See [changing an address](../operating/members.md#change-a-regions-address)."
     TooManyMembers("too_many_members", 422, NotApplied, Final, "Too many members")
         meaning: "The cluster has its maximum of members.",
         remedy: "Remove a member."
@@ -341,7 +341,7 @@ error_codes! {
     MembershipPending("membership_pending", 503, NotApplied | AppliedLocally | Unknown, Transient, "The membership change is not confirmed by every member")
         meaning: "Not every member has confirmed the change.",
         remedy: "Retry when the missing regions are reachable.",
-        see: "`regions` names them. If they are gone for good, [remove them as lost](../operating/remove-a-region.md#a-region-that-is-lost)."
+        see: "`regions` names them. If they are gone for good, [remove them as lost](../operating/members.md#remove-a-lost-region)."
     NoSuchPeer("no_such_peer", 404, NotApplied, Final, "Peer not found")
         meaning: "This region has no link to that name.",
         remedy: "`tombolo links` lists the peers. A region has no link to itself."
@@ -367,21 +367,21 @@ error_codes! {
         meaning: "The backup could not be written.",
         remedy: "Mend the cause, and retry."
     OutsideSpace("outside_space", 421, NotApplied, Final, "The region is outside the space")
-        meaning: "The space refuses requests through [other regions](space-settings.md#outsiders) than its members.",
+        meaning: "The space refuses requests through [other regions](../concepts/spaces.md#regions-outside-the-space) than its members.",
         see: "Send the request to a region in `members`; `urls` has their addresses."
     ForeignHost("foreign_host", 403, NotApplied, Final, "Host not allowed")
         meaning: "The `Host` header does not name the admin listener.",
         see: "Use its address, or add the name to `admin.hosts_allowed`."
     ForeignOrigin("foreign_origin", 403, NotApplied, Final, "Origin not allowed")
-        meaning: "A web page sent the request, and its [origin is not allowed](connections.md#pages-of-other-sites-cors).",
+        meaning: "A web page sent the request, and its [origin is not allowed](../build/rest.md#allow-web-pages-cors).",
         see: "Add the origin to `http.cors_allow_origins`. At the admin listener, use the console or the command line, or add the console's name to `admin.hosts_allowed`."
 
     ["The region's state"]
     Starting("starting", 503, NotApplied, Transient, "The region is starting")
-        meaning: "The region is starting, or no reachable [node](nodes.md#failures) holds its lease.",
+        meaning: "The region is starting, or no reachable [node](../operating/postgres.md#failures) holds its lease.",
         remedy: "Retry, or ask another region."
     CatchingUp("catching_up", 503, NotApplied, Transient, "The region is copying a snapshot")
-        meaning: "The region is copying a peer's data, [began empty](disks.md#an-empty-or-restored-region) and waits for its peers, or must first hear their revocations of tokens.",
+        meaning: "The region is copying a peer's data, [began empty](../operating/disks.md#while-a-region-catches-up) and waits for its peers, or must first hear their revocations of tokens.",
         remedy: "Retry, or ask another region. In a new cluster, start all founding regions."
     Stopping("stopping", 503, NotApplied, Transient, "The region is stopping")
         meaning: "The region is shutting down.",
@@ -394,7 +394,7 @@ error_codes! {
         meaning: "This region's copy of the space is starting or has failed, or the region reaches no member.",
         remedy: "Retry, or ask another region of the space. `tombolo spaces` shows its state."
     Overloaded("overloaded", 503, NotApplied, Transient, "The region is overloaded")
-        meaning: "A queue is full, the region has no free file descriptor, or a document has too many [replaced attachments](revisions.md#replaced-attachments).",
+        meaning: "A queue is full, the region has no free file descriptor, or a document has too many [replaced attachments](../use-with/pouchdb.md#storage).",
         remedy: "Wait a moment, and retry.",
         see: "`Retry-After` says how long. If it lasts, see [overload](../alerts/overloaded.md)."
     NotAMember("not_a_member", 409, NotApplied, Final, "The region was removed from its cluster")
@@ -403,13 +403,13 @@ error_codes! {
     ClockAhead("clock_ahead", 503, NotApplied, Transient, "The region's clock is too far ahead")
         meaning: "The region's clock is far ahead. Only a region that has not been [upgraded](../operating/upgrade.md) sends this.",
         remedy: "Write to another region. An operator must correct this region's clock.",
-        see: "See [a wrong clock](../operating/wrong-clock.md)."
+        see: "See [a wrong clock](../operating/troubleshooting.md#a-wrong-clock)."
     StorageFull("storage_full", 507, NotApplied, Transient, "The region's disk is full")
-        meaning: "The disk is full, or only the [reserve](quotas.md#the-reserve-of-the-disk) is left that users may not fill.",
+        meaning: "The disk is full, or only the [reserve](../build/users.md#the-disk-reserve) is left that users may not fill.",
         remedy: "Write to another region. An operator must free space on this disk.",
-        see: "See [a full disk](../operating/full-disk.md)."
+        see: "See [a full disk](../operating/disks.md#free-a-full-disk)."
     TableFull("table_full", 507, NotApplied, Final, "The table is full")
-        meaning: "The keys without a TTL exceed the `bytes_max` of a table with [`volatile-lru`](redis.md#evicting-only-keys-with-a-ttl).",
+        meaning: "The keys without a TTL exceed the `bytes_max` of a table with [`volatile-lru`](../use-with/redis-cache.md#keep-the-keys-without-a-ttl).",
         remedy: "Delete keys, give them a TTL, or raise the bound."
     StorageUnavailable("storage_unavailable", 503, NotApplied, Transient, "The region's database is unavailable")
         meaning: "The region's database is unreachable, or no node holds its lease. `detail` has the cause.",
@@ -417,7 +417,7 @@ error_codes! {
     StorageUnreadable("storage_unreadable", 500, NotApplied, Transient, "Stored data cannot be read")
         meaning: "Stored data cannot be read.",
         remedy: "Ask another region. An operator must check this region's log and disk.",
-        see: "See [a damaged directory](disks.md#a-damaged-directory)."
+        see: "See [a damaged directory](../operating/disks.md#replace-a-damaged-directory)."
     StorageFailed("storage_failed", 500, Unknown, Final, "Storage error; the outcome is unknown")
         meaning: "The region failed while it wrote.",
         remedy: "Check the region's log. A retry is safe only with the same idempotency key."
