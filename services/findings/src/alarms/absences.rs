@@ -86,10 +86,7 @@ impl Holder<'_> {
         let outlook = match held.full_in_s {
             Some(0) => format!("{name} has reached its limit for {growing}"),
             Some(left_s) => {
-                format!(
-                    "at this rate {name} is full in {}, at its limit for {growing}",
-                    period(left_s)
-                )
+                format!("{name} will reach its limit for {growing} in about {}", period(left_s))
             }
             None => format!("these fill {growing} of {name}, but not yet at a steady rate"),
         };

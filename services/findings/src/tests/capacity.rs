@@ -137,7 +137,7 @@ fn an_absent_member_is_one_finding_about_the_region_that_is_full_first() {
     assert_eq!(
         waiting_for_c(without(&NAMES, &["c"]), "ok").problem,
         "b has waited 67 minutes for c, and keeps the deleted items, tombstones and journal of \
-         123,456 writes for it; at this rate b is full in 8 hours, at its limit for the journal"
+         123,456 writes for it; b will reach its limit for the journal in about 8 hours"
     );
 }
 

@@ -31,7 +31,7 @@ pub(crate) enum TokensSubcommand {
     Explain(ExplainToken),
     /// Revoke a token. A region that is cut off honours it until it hears of that.
     Revoke {
-        /// The token's id.
+        /// The token's id, which `tombolo tokens` lists, or the token itself.
         id: String,
     },
     /// Create an `administer` token without having one, and print it.

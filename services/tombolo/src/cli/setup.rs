@@ -59,7 +59,7 @@ pub(crate) struct Init {
 /// Examine a running cluster or a stopped region, and say what is wrong and what to do.
 ///
 /// It changes nothing. Without --config and --data-dir, it examines all regions through the one at --url.
-/// Exits with 4 if it finds an error or a warning.
+/// It covers all spaces, unless --space names one. Exits with 4 if it finds an error or a warning.
 #[derive(Debug, Args)]
 pub(crate) struct Doctor {
     /// The settings file of a stopped region, to examine it with its certificates and its data directory.

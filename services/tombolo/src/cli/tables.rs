@@ -35,8 +35,10 @@ pub(crate) enum TablesSubcommand {
     /// Change a table's strategy, function, fields, indexes or defaults while it is in use.
     Alter(Alter),
     /// Create the tables of a file, make the safe changes to those that exist, and name the others. Drops nothing.
+    ///
+    /// Exits with 4 if a change remains that is not safe. So does --dry-run.
     Apply(Apply),
-    /// Drop a table and all its items. At a terminal it asks first.
+    /// Drop a table and all its items. It asks first, but only at a terminal.
     Drop {
         /// The table's name.
         name: String,
