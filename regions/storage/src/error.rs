@@ -88,7 +88,9 @@ pub enum StorageError {
         protocol: u8,
     },
     /// The directory was used with the other kind of storage.
-    #[error("the data directory {found}; a backup moves a region (see docs/operating/postgres.md)")]
+    #[error(
+        "the data directory {found}; a backup moves a region (see docs/operating/postgres.md#move-a-region)"
+    )]
     OtherEngine {
         /// The conflict with the settings.
         found: &'static str,

@@ -35,7 +35,8 @@ macro_rules! checks {
 
 checks! {
     Agreement("agreement")
-        running: "no majority or no coordinator in the [agreement](../operating/members.md#consensus-the-raft-group), the consensus group; a space of two \
+        running: "no majority or no leader in the \
+            [Raft group](../operating/members.md#consensus-the-raft-group); a space of two \
             regions without a witness"
         stopped: ""
     Backups("backups")

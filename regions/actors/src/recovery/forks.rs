@@ -117,7 +117,7 @@ pub enum ForkRecoveryError {
     #[error(
         "the histories diverge between changes {from} and {to}, but the log of {peer} or of this region \
          no longer reaches back that far; list the directory's writes with `tombolo export-unshipped`, keep \
-         it, and start the region on an empty one (see docs/operating/disks.md)"
+         it, and start the region on an empty one (see docs/operating/disks.md#replace-a-damaged-directory)"
     )]
     LogTooShort {
         /// The peer with the other history.

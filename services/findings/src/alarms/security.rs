@@ -83,11 +83,11 @@ pub fn expiring(name: &str, certificates: &[CertificateBody]) -> Option<Finding>
     let advice = match first.name.as_str() {
         "authority" => {
             "It is the authority in tls.ca_file. Replace it in all regions and clients; see \
-             docs/operating/tls.md."
+             docs/operating/tls.md#replace-the-ca."
         }
         "https" => {
             "It is the one that clients see. Renew it where it was issued, as with `tombolo certs \
-             issue`; see docs/operating/tls.md."
+             issue`; see docs/operating/tls.md#renew-a-certificate."
         }
         _ => RENEW,
     };

@@ -84,7 +84,7 @@ pub(super) fn with_advice(error: StartError, settings: &Settings) -> anyhow::Err
         ),
         StartError::Storage(error) if error.is_damage() => Some(
             "the directory is damaged or incomplete; keep it, and restore the region from a backup \
-             or from its peers (see docs/operating/disks.md)",
+             or from its peers (see docs/operating/disks.md#replace-a-damaged-directory)",
         ),
         StartError::Storage(_) => Some("no damage was found, so do not delete the directory"),
         _ => return error.into(),

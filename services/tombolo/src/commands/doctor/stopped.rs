@@ -223,7 +223,8 @@ fn unusable(directory: &Path, error: &StartError) -> Finding {
         Some(StorageError::HalfRestored) => "Run `tombolo restore` again.",
         Some(error) if error.is_newer_release() => "Run the release that wrote it, or a later one.",
         Some(error) if error.is_damage() => {
-            "Keep the directory, and rebuild the region from a backup or from its peers; see docs/operating/disks.md."
+            "Keep the directory, and rebuild the region from a backup or from its peers; see \
+             docs/operating/disks.md#replace-a-damaged-directory."
         }
         _ => {
             "No damage was found, so do not delete the directory. Remove the cause, and try again."

@@ -26,7 +26,7 @@ error_codes! {
         remedy: "Percent-encode the name as UTF-8."
     BadTableName("bad_table_name", 400, NotApplied, Final, "Invalid table name")
         meaning: "The table's name is invalid.",
-        see: "Follow the [rules for names](../concepts/data-types.md)."
+        see: "Follow the [rules for names](../concepts/data-types.md#define-a-table)."
     BadKey("bad_key", 400, NotApplied, Final, "Invalid key")
         meaning: "The key is missing, too long or invalid.",
         see: "See [keys](../build/rest.md#keys)."
@@ -128,11 +128,11 @@ error_codes! {
         remedy: "Read the current state, and decide whether to write again."
     BadPatch("bad_patch", 400, NotApplied, Final, "Invalid patch")
         meaning: "The body of a `PATCH` is not a valid operation.",
-        see: "See the [operations of each type](../concepts/data-types.md)."
+        see: "See the [operations of each type](../concepts/data-types.md#operations-of-each-type)."
     WrongTypeOperation("wrong_type_operation", 422, NotApplied, Final, "The table's type does not support the operation")
         meaning: "The table's data type, or the document's field, lacks this operation, or the field still holds a plain value.",
         remedy: "Use an operation that the type supports.",
-        see: "See the [operations of each type](../concepts/data-types.md), or [convert the value](../build/documents.md#convert-older-values)."
+        see: "See the [operations of each type](../concepts/data-types.md#operations-of-each-type), or [convert the value](../build/documents.md#convert-older-values)."
     WrongValue("wrong_value", 422, NotApplied, Final, "Invalid value for the table's type")
         meaning: "The table's data type cannot hold this value.",
         see: "Send a value of that type."
