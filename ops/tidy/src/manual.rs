@@ -14,9 +14,9 @@ const GENERATED: &str = "<!-- Generated from ";
 
 /// The hand-written words of `docs/` outside [`DESIGN`], with their code. A cap on each page would only move words
 /// to other pages. Do not raise this bound: new text makes room for itself.
-const BOOK_WORDS_MAX: usize = 90_000;
+const BOOK_WORDS_MAX: usize = 84_200;
 /// The words of [`DESIGN`]. They have their own bound, so that a cut there gives the book no room.
-const DESIGN_WORDS_MAX: usize = 42_000;
+const DESIGN_WORDS_MAX: usize = 41_600;
 const TOO_LONG: &str = "make room; \"The manual\" in CONTRIBUTING.md says where a fact belongs";
 
 /// The pages that a release names in its messages, and the pages of its alerts that no rule names any more.

@@ -75,19 +75,20 @@ checks! {
             twice, or content that expired too early"
         stopped: ""
     Losses("losses")
-        running: "an event of the last seven days that [may have lost acknowledged writes](../concepts/guarantees.md#the-record-of-losses)"
+        running: "an event of the last seven days that \
+            [may have lost acknowledged writes](../concepts/guarantees.md#the-record-of-losses)"
         stopped: ""
     Memory("memory")
         running: "memory near its limit"
         stopped: ""
     Nodes("nodes")
-        running: "a region in a database with only one [node](../operating/postgres.md#add-a-node); a node that runs another \
-            release, has the lease holder's address, or serves no reads"
+        running: "a region in a database with only one [node](../operating/postgres.md#add-a-node); \
+            a node that runs another release, has the lease holder's address, or serves no reads"
         stopped: ""
     Reachability("reachability")
         running: "a region or witness that nobody reaches; a cut link; a link that works in one \
-            direction only; an open [circuit breaker](../concepts/replication.md#circuit-breakers); a connected region that \
-            sends no report"
+            direction only; an open [circuit breaker](../concepts/replication.md#circuit-breakers); \
+            a connected region that sends no report"
         stopped: "a peer whose replication port this machine cannot dial"
     Redis("redis")
         running: "a queue or a lock that several regions use, in a database without a home"

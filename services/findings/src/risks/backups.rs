@@ -30,7 +30,8 @@ pub(super) fn check(status: &ClusterStatus) -> Vec<Finding> {
         let uptime = status.current().filter_map(|(_, region)| region.uptime()).max();
         let subject = format!("the {}", status.noun());
         let problem = overdue(&subject, age, uptime, OVERDUE);
-        let advice = "Set backup.interval_s in a region; see docs/operating/backups.md#schedule-backups.";
+        let advice =
+            "Set backup.interval_s in a region; see docs/operating/backups.md#schedule-backups.";
         risks.extend(problem.map(|problem| Finding::warning(Check::Backups, problem, advice)));
     }
     risks.extend(old_placements(status));

@@ -49,7 +49,11 @@ const OTHERS: [(&str, &str, &str); 16] = [
         "It [sees this region](../use-with/redis-cache.md#watch-it), and lacks `PAUSE`, `UNPAUSE` and `NO-EVICT ON`.",
     ),
     ("Server", "wait", "It counts the other regions that hold the connection's writes on disk."),
-    ("Server", "info", "It has [the fields that are true here](../use-with/redis-cache.md#watch-it)."),
+    (
+        "Server",
+        "info",
+        "It has [the fields that are true here](../use-with/redis-cache.md#watch-it).",
+    ),
     (
         "Server",
         "config",

@@ -26,7 +26,8 @@ pub(crate) enum SpacesSubcommand {
         #[arg(long, conflicts_with = "witness")]
         no_witness: bool,
     },
-    /// Drop a space with all its tables, and wait until its regions have erased it. It asks first, but only at a terminal.
+    /// Drop a space with all its tables, and wait until its regions have erased it. It asks first, but only at
+    /// a terminal.
     Drop {
         /// The space's name.
         name: String,
