@@ -9,6 +9,7 @@ import re
 import subprocess
 import sys
 import tempfile
+import textwrap
 from pathlib import Path
 
 from outward_links import chapters
@@ -16,10 +17,13 @@ from outward_links import chapters
 PARENT = "reference/command-line.md"
 HEAD = """# Commands
 
-This page shows `tombolo COMMAND --help` for every command. The client options are the same for all, so only the first section lists them.
+This page shows `tombolo COMMAND --help` for every command. Only the first section lists the client options, which most commands share.
 """
 SYNOPSIS = re.compile(r"^\.SH SYNOPSIS\n\\fB(.*?)\\fR", re.MULTILINE)
 CLIENT_OPTIONS = re.compile(r"\nClient options:\n(?: .*\n)+")
+# A line's text begins after its last gap of two spaces.
+MARGIN = re.compile(r"^(?:.*  )?")
+COLUMNS = 94
 
 
 def tombolo(*arguments: str) -> str:
@@ -34,9 +38,15 @@ def commands() -> list[list[str]]:
     return sorted(name.replace("\\-", "-").split()[1:] for name in names)
 
 
+def wrapped(line: str) -> str:
+    margin = " " * (len(line) - len(MARGIN.sub("", line)))
+    return textwrap.fill(line, COLUMNS, subsequent_indent=margin, break_long_words=False, break_on_hyphens=False)
+
+
 def section(words: list[str]) -> str:
     marks = "###" if len(words) > 1 else "##"
-    text = CLIENT_OPTIONS.sub("", tombolo(*words, "--help")).strip()
+    lines = CLIENT_OPTIONS.sub("", tombolo(*words, "--help")).strip().splitlines()
+    text = "\n".join(map(wrapped, lines))
     return f"\n{marks} {' '.join(['tombolo', *words])}\n\n```text\n{text}\n```\n"
 
 

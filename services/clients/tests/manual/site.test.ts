@@ -62,7 +62,7 @@ void test("every page fits a phone, and its links and pictures lead somewhere", 
 void test("the page of commands has the help of each command", async () => {
     const page = await browser.newPage();
     await page.goto(address("reference/command-line.html"));
-    await page.locator(".nav-chapters.next").click();
+    await page.getByRole("link", { name: "Commands", exact: true }).click();
     assert.match(await page.locator("#tombolo-tables-drop + pre").innerText(), /Usage: tombolo tables drop[^]*--yes/);
     assert.match(await page.locator("#tombolo-recover-fork + pre").innerText(), /Usage: tombolo recover-fork/);
 });
