@@ -104,7 +104,7 @@ fn a_member_that_stays_away_is_one_alarm_and_may_be_removed_only_near_a_limit() 
         });
         let page = mock.page("/console").await;
         assert_eq!(alarms(&page), ["link-eu-west"]);
-        assert!(page.contains("full in 8 hours") && !page.contains("members/remove"), "{page}");
+        assert!(page.contains("in about 8 hours") && !page.contains("members/remove"), "{page}");
 
         mock.edit(OWN, "capacity", |it| {
             it["resources"] = json!([resource("disk", 4250, "warning")]);

@@ -107,10 +107,12 @@ fn all_pages_name_only_routes_and_parameters_that_exist() {
         region.call(method, &target.replace("{db}", "errands"), body.as_ref())
     };
     ask("PUT", "/couch/errands").expect(201);
+    ask("PUT", "/couch/todos").expect(201);
+    region.call("PUT", "/couch/todos/milk", Some(&json!({}))).expect(201);
     // No description has CouchDB's routes, so they are called.
     let has_call = |description, method: &str, target: &str| {
         if target.starts_with("/couch/") {
-            ask(method, target).status == 200
+            matches!(ask(method, target).status, 200 | 202)
         } else {
             has_route(description, Some(method), target)
         }
