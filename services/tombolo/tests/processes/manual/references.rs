@@ -112,7 +112,8 @@ fn all_pages_name_only_routes_and_parameters_that_exist() {
     // No description has CouchDB's routes, so they are called.
     let has_call = |description, method: &str, target: &str| {
         if target.starts_with("/couch/") {
-            matches!(ask(method, target).status, 200 | 202)
+            let success = if target.ends_with("/_compact") { 202 } else { 200 };
+            ask(method, target).status == success
         } else {
             has_route(description, Some(method), target)
         }
