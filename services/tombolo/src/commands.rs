@@ -42,7 +42,7 @@ use tombolo_storage::with_causes;
 
 pub(crate) use self::init::Placement;
 use crate::advice;
-use crate::cli::{CliCommand, ClientArgs, OutputFormat};
+use crate::cli::{CliCommand, ClientArgs, OutputFormat, TokensSubcommand};
 use crate::client::CliClient;
 use crate::failure::CliError;
 use crate::omitted_spaces;
@@ -69,7 +69,8 @@ pub(crate) fn run(options: &ClientArgs, command: &CliCommand) -> ExitCode {
 }
 
 fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
-    let client = CliClient::new(options, load::JOBS)?;
+    let client =
+        if is_local(command) { CliClient::default() } else { CliClient::new(options, load::JOBS)? };
     let mut cx = CommandContext { options, client, printer: Printer::new(options.output) };
     if let Some(note) = omitted_spaces::before(command, options, &cx.client) {
         cx.printer.pin_note(note);
@@ -129,6 +130,21 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
     // A closed pipe is no failure, so it must hide none.
     let mut failures = [result, flushed, saved].into_iter().filter_map(Result::err);
     failures.find(|failure| !failure.is_broken_pipe()).map_or(Ok(()), Err)
+}
+
+/// Returns true if `command` calls no region. It must also work when the file in `TOMBOLO_TOKEN` is lost.
+fn is_local(command: &CliCommand) -> bool {
+    match command {
+        CliCommand::Init(_)
+        | CliCommand::Certs(_)
+        | CliCommand::Backups(_)
+        | CliCommand::RecoverFork(_) => true,
+        CliCommand::Restore(restore) => restore.table.is_none(),
+        CliCommand::Tokens(tokens) => {
+            matches!(tokens.action, Some(TokensSubcommand::Recover { .. }))
+        }
+        _ => false,
+    }
 }
 
 /// An earlier release takes the prefix of a space for an unknown path.

@@ -142,6 +142,37 @@ fn every_command_ends_quietly_at_a_closed_pipe() {
 }
 
 #[test]
+fn a_lost_token_file_stops_only_the_commands_that_call_a_region() {
+    let mut cluster = LocalCluster::start_alone(&|_| {});
+    cluster.at_mut("a").stop();
+    let a = cluster.at("a");
+    let folder = cluster.folder();
+    fs::create_dir(folder.join("no-backups")).unwrap();
+    let run = |line: &str| {
+        let mut command = a.command(tombolo());
+        command.current_dir(folder).env("TOMBOLO_TOKEN", "@lost.token").args(line.split(' '));
+        let output = command.output().unwrap();
+        (output.status.code().unwrap(), String::from_utf8(output.stderr).unwrap())
+    };
+    let settings = a.settings_file.display();
+    for (line, expected) in [
+        (format!("tokens recover --config {settings}").as_str(), 0),
+        (&format!("recover-fork --config {settings}"), 4),
+        ("init b=127.0.0.1", 0),
+        ("certs init --dir certs", 0),
+        ("backups no-backups", 0),
+        ("restore --from no-backups --latest --to restored", 3),
+    ] {
+        let (code, errors) = run(line);
+        assert_eq!(code, expected, "{line}: {errors}");
+    }
+    for line in ["tokens list", "restore --from no-backups --latest --table t --as t"] {
+        let (code, errors) = run(line);
+        assert!(code == 1 && errors.contains("cannot read lost.token"), "{line}: {errors}");
+    }
+}
+
+#[test]
 fn an_error_about_a_file_names_its_path() {
     let mut cluster = LocalCluster::unstarted_alone(&|_| {});
     let missing = cluster.folder().join("missing").display().to_string();
