@@ -23,6 +23,10 @@ pub(crate) fn add(options: &ClientArgs, command: &CliCommand, failure: CliError)
             "`tombolo status` shows which regions are reachable. Repeat the command when all are."
                 .to_owned(),
         ),
+        CliError::NoBackups { .. } => Some(
+            "`tombolo backups` lists a folder. To use a backup of another space or region, name it in --from."
+                .to_owned(),
+        ),
         _ => None,
     });
     match advice {

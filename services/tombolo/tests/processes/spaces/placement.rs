@@ -233,4 +233,10 @@ fn a_failed_backup_causes_warnings_and_latest_takes_only_the_named_space() {
     let restore = format!("restore --from {} --latest --table t --as t --space eu", from.display());
     let refused = run(a, 3, &restore);
     assert!(refused.errors.contains("no complete backup of space eu"), "{refused:?}");
+
+    let check = folder.path().join("check");
+    let restore = format!("restore --from {} --latest --to {}", from.display(), check.display());
+    let refused = run(a, 3, &restore);
+    assert!(refused.errors.contains("no complete backup of space default"), "{refused:?}");
+    assert!(refused.errors.contains("name it in --from"), "{refused:?}");
 }

@@ -146,7 +146,7 @@ impl fmt::Display for WantedOwner<'_> {
             (Some(space), Some(region)) => write!(f, "space {space} by {region}")?,
             (Some(space), None) => write!(f, "space {space}")?,
             (None, Some(region)) => write!(f, "{region}")?,
-            (None, None) => f.write_str("any region")?,
+            (None, None) => f.write_str("space default")?,
         }
         self.cluster.map_or(Ok(()), |cluster| write!(f, " in cluster {cluster:?}"))
     }
