@@ -69,8 +69,11 @@ pub(crate) fn run(options: &ClientArgs, command: &CliCommand) -> ExitCode {
 }
 
 fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
-    let client =
-        if is_local(command) { CliClient::default() } else { CliClient::new(options, load::JOBS)? };
+    let client = if calls_no_region(command) {
+        CliClient::default()
+    } else {
+        CliClient::new(options, load::JOBS)?
+    };
     let mut cx = CommandContext { options, client, printer: Printer::new(options.output) };
     if let Some(note) = omitted_spaces::before(command, options, &cx.client) {
         cx.printer.pin_note(note);
@@ -132,13 +135,14 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
     failures.find(|failure| !failure.is_broken_pipe()).map_or(Ok(()), Err)
 }
 
-/// Returns true if `command` calls no region. It must also work when the file in `TOMBOLO_TOKEN` is lost.
-fn is_local(command: &CliCommand) -> bool {
+/// Such a command needs no token, so it must work when the file in `TOMBOLO_TOKEN` is lost.
+fn calls_no_region(command: &CliCommand) -> bool {
     match command {
         CliCommand::Init(_)
         | CliCommand::Certs(_)
         | CliCommand::Backups(_)
         | CliCommand::RecoverFork(_) => true,
+        CliCommand::Doctor(doctor) => doctor.config.is_some() || doctor.data_dir.is_some(),
         CliCommand::Restore(restore) => restore.table.is_none(),
         CliCommand::Tokens(tokens) => {
             matches!(tokens.action, Some(TokensSubcommand::Recover { .. }))

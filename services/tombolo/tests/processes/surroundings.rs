@@ -158,6 +158,8 @@ fn a_lost_token_file_stops_only_the_commands_that_call_a_region() {
     for (line, expected) in [
         (format!("tokens recover --config {settings}").as_str(), 0),
         (&format!("recover-fork --config {settings}"), 4),
+        (&format!("doctor --config {settings}"), 0),
+        (&format!("doctor --data-dir {}", a.data_dir.display()), 0),
         ("init b=127.0.0.1", 0),
         ("certs init --dir certs", 0),
         ("backups no-backups", 0),
@@ -166,7 +168,7 @@ fn a_lost_token_file_stops_only_the_commands_that_call_a_region() {
         let (code, errors) = run(line);
         assert_eq!(code, expected, "{line}: {errors}");
     }
-    for line in ["tokens list", "restore --from no-backups --latest --table t --as t"] {
+    for line in ["tokens list", "doctor", "restore --from no-backups --latest --table t --as t"] {
         let (code, errors) = run(line);
         assert!(code == 1 && errors.contains("cannot read lost.token"), "{line}: {errors}");
     }
