@@ -4,6 +4,7 @@ use std::io::Write as _;
 use std::net::{Shutdown, TcpStream};
 use std::sync::Arc;
 
+use rustix::process::Signal;
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{
     CellEntry, DataType, ItemState, JsonText, Live, RegisterState, TypeState, WriteId,
@@ -71,6 +72,8 @@ fn an_invalid_hello_is_refused_with_a_reason() {
 }
 
 /// Connects to `region` as its peer `b`. The region cannot distinguish the two.
+///
+/// The real `b` must not run during [`Purpose::Replicate`], because it would reconnect and displace this connection.
 pub(super) fn connect_as_b(region: &LocalRegion, purpose: Purpose) -> TcpStream {
     let mut stream = connect(region.replication);
     let hello = Hello { purpose, ..hello_of("tombolo", "b") };
@@ -123,16 +126,25 @@ fn invalid_frames_disconnect_a_fake_peer_and_the_real_one_reconnects() {
     nonsense.push(vec![0xff; 64]);
     nonsense.push(random.bytes(100_000));
     nonsense.push(b"GET /livez HTTP/1.1\r\n\r\n".to_vec());
+    let b = cluster.at("b").process();
     // Fall silent after the hello, within a header, and after a header with a valid length.
-    nonsense.push(Vec::new());
-    nonsense.push(vec![0]);
-    nonsense.push(vec![0, 0, 0, 1, 1, 2, 3, 4]);
+    // A silent connection stays open for a minute, but the real `b` displaces it.
+    for bytes in [&[][..], &[0], &[0, 0, 0, 1, 1, 2, 3, 4]] {
+        b.suspend();
+        let mut stream = connect_as_b(a, Purpose::Replicate);
+        stream.write_all(bytes).unwrap();
+        b.signal(Signal::CONT);
+        read_to_the_end(&mut stream);
+        assert_eq!(a.value("notes", "k"), 1);
+    }
+    b.suspend();
     for bytes in nonsense {
         let mut stream = connect_as_b(a, Purpose::Replicate);
         stream.write_all(&bytes).ok();
         read_to_the_end(&mut stream);
         assert_eq!(a.value("notes", "k"), 1);
     }
+    b.signal(Signal::CONT);
     assert_healthy(&cluster, &before);
 }
 
@@ -203,9 +215,12 @@ fn invalid_states_disconnect_a_peer_and_change_nothing() {
     assert_eq!(cluster.converge(), before);
 
     // A forged `OutOfLog` frame does not stop replication from the real `b`.
+    let b = cluster.at("b").process();
+    b.suspend();
     let mut stream = connect_as_b(a, Purpose::Replicate);
     let end = Frame::OutOfLog { origin: replica("b"), after: u64::MAX };
     stream.write_all(&encode_frame(&end).unwrap()).unwrap();
+    b.signal(Signal::CONT);
     cluster.at("b").put("notes", "k", 3);
     eventually("a has it", || a.value("notes", "k") == 3);
     cluster.at("b").put("notes", "k", 1);
