@@ -154,10 +154,13 @@ fn a_backup_that_is_deleted_below_its_archive_raises_the_alert_and_is_replaced()
     eventually("the gap is found", || archive(a)["gap_at"] != Value::Null);
     assert!(a.metric("tombolo_backup_archive_last_gap_time_seconds") > 0.0);
     assert_ne!(archive(a)["from"], before["from"]);
+    // The write follows the new backup, so only the new archive has it.
+    await_archived(a);
     a.put("notes", "k", 2);
     await_archived(a);
     lose_machine(a, root.path());
-    restore(a, URL).expect_notes();
+    let restored = restore(a, URL).expect_notes();
+    assert!(restored.errors.contains("replaying the archive"), "{restored:?}");
     a.start_and_catch_up();
     assert_eq!(a.value("notes", "k"), 2);
 }
