@@ -14,7 +14,7 @@ const GENERATED: &str = "<!-- Generated from ";
 
 /// The hand-written words of `docs/` outside [`DESIGN`], with their code. A cap on each page would only move words
 /// to other pages. Do not raise this bound: new text makes room for itself.
-const BOOK_WORDS_MAX: usize = 84_200;
+const BOOK_WORDS_MAX: usize = 84_000;
 /// The words of [`DESIGN`]. They have their own bound, so that a cut there gives the book no room.
 const DESIGN_WORDS_MAX: usize = 41_600;
 const TOO_LONG: &str = "make room; \"The manual\" in CONTRIBUTING.md says where a fact belongs";
