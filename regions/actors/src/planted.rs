@@ -16,9 +16,11 @@ use tombolo_replication::incarnation::IncarnationVerdict;
 use tombolo_replication::intake::Input;
 use tombolo_replication::leader::{Condition, ItemCommand, WriteCommand};
 use tombolo_replication::reconciler::{Compare, Output, Span};
-use tombolo_replication::{Body, Change, Digest, ItemKey, Membership, SealedChange, Streams};
+use tombolo_replication::{
+    Body, Catalog, Change, Digest, ItemKey, Membership, SealedChange, Streams,
+};
 use tombolo_resolvers::VisibleItem;
-use tombolo_storage::{ListingLimits, Overlay, View};
+use tombolo_storage::{ListingLimits, Overlay, StateImportError, StateImporter, View};
 
 /// A bug that can be planted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,11 +65,13 @@ pub enum Bug {
     StartIdRepeated,
     /// A region never notices that a stream stands still.
     StallIgnored,
+    /// Changes that are given up get no start record, so their versions still match.
+    GivenUpVersionAccepted,
 }
 
 impl Bug {
     /// All bugs.
-    pub const ALL: [Self; 19] = [
+    pub const ALL: [Self; 20] = [
         Self::AcknowledgedEarly,
         Self::TieToTheLatecomer,
         Self::IncarnationReused,
@@ -87,6 +91,7 @@ impl Bug {
         Self::StoredKeyForgotten,
         Self::StartIdRepeated,
         Self::StallIgnored,
+        Self::GivenUpVersionAccepted,
     ];
 
     /// Its name on the page of findings.
@@ -111,6 +116,7 @@ impl Bug {
             Self::StoredKeyForgotten => "stored key forgotten",
             Self::StartIdRepeated => "start id repeated",
             Self::StallIgnored => "stall ignored",
+            Self::GivenUpVersionAccepted => "given-up version accepted",
         }
     }
 }
@@ -157,6 +163,18 @@ pub(crate) fn alter_start_id(random: u64) -> u64 {
 
 pub(crate) fn ignores_stalls() -> bool {
     is_planted(Bug::StallIgnored)
+}
+
+/// Puts back the catalog from `before` changes were given up.
+pub(crate) fn forget_given_up(
+    StateImporter { leader, overlay }: StateImporter<'_>,
+    before: Arc<Catalog>,
+) -> Result<(), StateImportError> {
+    if is_planted(Bug::GivenUpVersionAccepted) {
+        overlay.stage_catalog(&before)?;
+        leader.replace_catalog(before);
+    }
+    Ok(())
 }
 
 pub(crate) fn alter_still_runs(still_runs: bool) -> bool {

@@ -40,6 +40,8 @@ mod founding;
 pub mod history;
 mod invariant;
 mod log_lines;
+#[cfg(test)]
+mod lost_donors;
 mod machine;
 mod mutant;
 mod network;

@@ -3,7 +3,6 @@
 //! A stall first lasts under a planted bug that ignores it, which proves that nothing else would move the stream.
 
 use core::time::Duration;
-use std::sync::Arc;
 
 use tombolo_region::Region;
 use tombolo_region::planted::{Bug, Planted, plant};
@@ -14,7 +13,7 @@ use tombolo_storage::disk::Disk;
 use crate::WorldPlan;
 use crate::disk::SimulatedDisk;
 use crate::network::{Narrowing, RegionIndex};
-use crate::test_cluster::{Cluster, TABLE};
+use crate::test_cluster::{Cluster, TABLE, shorten_journal};
 
 const AUTHOR: RegionIndex = 0;
 const RELAY: RegionIndex = 1;
@@ -41,14 +40,6 @@ fn start(prepare: impl Fn(RegionIndex, &mut Settings)) -> Cluster {
     cluster.wait(RECONNECT_MS);
     cluster.wait_until(Cluster::has_converged);
     cluster
-}
-
-fn shorten_journal(settings: &mut Settings) {
-    settings.journal.segment_bytes = 4_096;
-    settings.journal.journal_bytes_max = 8_192;
-    settings.changes.bytes_max = Some(0);
-    settings.overlay.seal_bytes = 2_048;
-    settings.overlay.replay_bytes = 8_192;
 }
 
 /// Writes more than a short journal holds, and waits until it has released the first writes.
@@ -166,9 +157,7 @@ fn a_change_that_was_held_back_past_a_collection_reaches_all_regions() {
     cluster.bar(SEQUENCER, HOLDER);
     cluster.bar(LOST, HOLDER);
     cluster.disks[LOST] = SimulatedDisk::new(1);
-    let disk = Arc::new(cluster.disks[LOST].for_this_process());
-    let started = Box::pin(Region::start_on(disk, cluster.regions[LOST].settings().clone()));
-    cluster.regions[LOST] = cluster.run_all([(LOST, async { started.await.unwrap() })]).remove(0);
+    cluster.start_again(LOST);
     // The horizon passes a write that the change has not seen.
     cluster.put([HOLDER], 1);
     let holder = cluster.regions[HOLDER].replica();

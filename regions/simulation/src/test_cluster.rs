@@ -83,6 +83,15 @@ pub(crate) fn settings(name: RegionId, names: &[RegionId]) -> Settings {
     settings
 }
 
+/// Lets a region's journal keep only a few kilobytes.
+pub(crate) fn shorten_journal(settings: &mut Settings) {
+    settings.journal.segment_bytes = 4_096;
+    settings.journal.journal_bytes_max = 8_192;
+    settings.changes.bytes_max = Some(0);
+    settings.overlay.seal_bytes = 2_048;
+    settings.overlay.replay_bytes = 8_192;
+}
+
 impl Cluster {
     /// Starts `count` regions. Each writes one item, so that all vectors have their full length.
     pub(crate) fn start(count: usize, seed: u64) -> Self {
@@ -160,6 +169,13 @@ impl Cluster {
         self.wire.on_process_end(at, false);
         self.disks[at].power_cut();
         old.end();
+    }
+
+    /// Starts a crashed region on its present disk.
+    pub(crate) fn start_again(&mut self, at: RegionIndex) {
+        let disk = Arc::new(self.disks[at].for_this_process());
+        let started = Box::pin(Region::start_on(disk, self.regions[at].settings().clone()));
+        self.regions[at] = self.run_all([(at, async { started.await.unwrap() })]).remove(0);
     }
 
     /// Stops a region, and starts it in a new process.

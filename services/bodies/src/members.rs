@@ -90,10 +90,11 @@ pub struct LossBody {
     /// The region whose writes may be lost.
     pub region: String,
     /// It came back `empty`, `restored`, `outdated` or `recovered`, its database was `rolled_back`, or it was `removed` as lost.
+    /// With `partial`, a region has copied a part of some of its changes, and the rest is lost.
     pub cause: String,
     /// The time at which that was noticed.
     pub at: String,
-    /// Its last known changes: the highest sequence, per replica. Only later ones can be lost.
+    /// Its last known changes: the highest sequence, per replica. Only later ones can be lost. It is empty for `partial`.
     pub last: BTreeMap<String, u64>,
 }
 
@@ -132,7 +133,14 @@ pub struct PromotionBody {
 /// States the event and its effect, without a capital or a full stop.
 impl fmt::Display for LossBody {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { region, at, .. } = self;
         let event = match self.cause.as_str() {
+            "partial" => {
+                return write!(
+                    f,
+                    "a copy of writes of {region} was given up at {at}, so its transactions may be incomplete"
+                );
+            }
             "empty" => "came back empty",
             "restored" => "came back from a backup",
             "outdated" => "came back with an old copy of its data",
@@ -141,7 +149,7 @@ impl fmt::Display for LossBody {
             "removed" => "was removed as lost",
             _ => "lost data",
         };
-        write!(f, "{} {event} at {}, so writes that only it held may be lost", self.region, self.at)
+        write!(f, "{region} {event} at {at}, so writes that only it held may be lost")
     }
 }
 

@@ -66,6 +66,14 @@ impl Catalog {
         self.starts.add(record);
     }
 
+    /// Marks the changes from `first` up to the sequence `last` as [given up](StartRecords::give_up), if every member
+    /// reads start records. Agreed changes have none.
+    pub fn give_up(&mut self, first: Dot, last: u64) {
+        if self.gate().allows(StartRecord::PROTOCOL_MIN) && !first.replica.is_agreed() {
+            self.starts.give_up(first, last);
+        }
+    }
+
     /// Looks a table up by id.
     pub fn by_id(&self, id: &TableId) -> Option<&Arc<TableDefinition>> {
         let start = self.tables.partition_point(|table| table.id.0.seq < id.0.seq);

@@ -236,7 +236,7 @@ impl Body {
             Self::Upgrade(_) => Gate::FIRST_RECORDED,
             Self::ClaimTerm(_) => crate::ClaimTerm::PROTOCOL_MIN,
             Self::Start { .. } => crate::StartRecord::PROTOCOL_MIN,
-            Self::Loss(_) => crate::Loss::PROTOCOL_MIN,
+            Self::Loss(loss) => loss.cause.protocol_min(),
             Self::Announce(_) => 4,
             Self::Install(_) | Self::DeleteFunction(_) => crate::Function::PROTOCOL_MIN,
             Self::Collect(_, times) => needs(Ttl::PROTOCOL_MIN, times.announced_ms > 0),

@@ -33,6 +33,8 @@ pub enum LossCause {
     Removed,
     /// A member came back with a directory that `tombolo recover-fork` has made.
     Recovered,
+    /// A region has copied a part of some changes, and their last holder was lost. A transaction may be incomplete.
+    Partial,
 }
 
 /// An event that may have lost acknowledged writes. Losses sort by their time.
@@ -74,7 +76,13 @@ impl LossCause {
             Self::RolledBack => "rolled_back",
             Self::Removed => "removed",
             Self::Recovered => "recovered",
+            Self::Partial => "partial",
         }
+    }
+
+    /// Returns the first protocol that reads a record with this cause.
+    pub fn protocol_min(self) -> u8 {
+        if self == Self::Partial { 7 } else { Loss::PROTOCOL_MIN }
     }
 }
 
@@ -86,6 +94,12 @@ impl Loss {
     const PROPOSAL_MS: u64 = 24 * 60 * 60 * 1_000;
     /// The time in which several regions may note one removal.
     const SAME_REMOVAL_MS: u64 = 60_000;
+
+    /// Returns true if the event has ended a directory or the membership of `region`. A partial copy has not: the region
+    /// may run intact, long after it lost those changes.
+    pub fn has_ended(self, region: RegionId) -> bool {
+        self.region == region && self.cause != LossCause::Partial
+    }
 
     /// Returns false if this is the removal of a region that `catalog` still has as a member.
     pub fn has_happened(self, catalog: &Catalog) -> bool {
@@ -102,14 +116,15 @@ impl Loss {
 impl LossRecord {
     /// Returns the record that the change `dot` makes, whose author has `seen` these changes.
     pub fn new(loss: Loss, dot: Dot, seen: &VersionVector) -> Self {
-        let earlier = writes_of(loss.region, seen).filter(|(replica, _)| *replica != dot.replica);
+        let earlier = writes_of(loss.region, seen)
+            .filter(|(replica, _)| *replica != dot.replica && loss.has_ended(replica.region));
         Self { loss, dot, last: earlier.collect() }
     }
 
     /// Returns true unless `replica` belongs to another region, or the `applied` changes show that it began after the loss.
     fn may_have_hit(&self, replica: ReplicaId, applied: &VersionVector) -> bool {
         let is_later = self.last.get(&replica) == 0 && applied.get(&replica) > 0;
-        self.loss.region == replica.region && !is_later
+        self.loss.has_ended(replica.region) && !is_later
     }
 }
 
@@ -238,6 +253,22 @@ mod tests {
         assert_eq!(forward.as_slice()[0].loss.at_ms, 3);
         forward.join(&backward);
         assert_eq!(forward, backward);
+    }
+
+    #[test]
+    fn a_partial_copy_ends_no_incarnation() {
+        let running = replica_id("a", 2);
+        let applied: VersionVector = [(replica_id("a", 1), 5), (running, 1)].into_iter().collect();
+        let loss = Loss { at_ms: 1, region: region("a"), cause: LossCause::Partial };
+        let record = LossRecord::new(loss, Dot::new(replica_id("b", 1), 1), &applied);
+        assert_eq!(record.last, VersionVector::new());
+        assert!((1..=3).all(|nth| !record.may_have_hit(replica_id("a", nth), &applied)));
+
+        let mut unrecorded = UnrecordedLosses::default();
+        unrecorded.add(loss);
+        assert!(!unrecorded.has_loss_of(region("a")));
+        unrecorded.excuse(region("a"));
+        assert_eq!(unrecorded.losses, [loss]);
     }
 
     #[test]

@@ -4,6 +4,8 @@
 //! with the id X, and writes up to 9. It is put back to change 5, and records the id Y at 6. A token with `a:8` carries
 //! X, but the records now give Y for that change. So the token saw a lost write.
 //!
+//! Changes that a region [gives up](StartRecords::give_up) get records too, so that their tokens count as lost.
+//!
 //! Sequences stay dense, so vectors, hashes and horizons keep their meaning. docs/design/snapshots.md gives the reasons.
 
 use std::sync::Arc;
@@ -28,6 +30,21 @@ pub struct StartRecords(Arc<Vec<StartRecord>>);
 impl StartRecord {
     /// The first protocol that reads start records, and tokens with their ids.
     pub const PROTOCOL_MIN: u8 = 6;
+
+    /// Returns true if no start has written this record, and it marks changes that were given up.
+    pub fn is_given_up(dot: Dot, id: StartId) -> bool {
+        id == Self::given_up_id(dot)
+    }
+
+    /// Derives an id from `dot`, so that all regions get the same. Stored records depend on this formula.
+    fn given_up_id(Dot { replica, seq }: Dot) -> StartId {
+        let hash = blake3::Hasher::new()
+            .update(&replica.incarnation.0.to_le_bytes())
+            .update(&seq.to_le_bytes())
+            .finalize();
+        let [a, b, c, d, ..] = *hash.as_bytes();
+        StartId::from_random(u32::from_le_bytes([a, b, c, d]).into())
+    }
 }
 
 impl StartRecords {
@@ -52,6 +69,25 @@ impl StartRecords {
         if of_region.len() > Self::PER_REGION_MAX {
             let oldest = of_region.iter().min_by_key(|it| (it.number, it.dot)).copied();
             Arc::make_mut(&mut self.0).retain(|it| Some(*it) != oldest);
+        }
+    }
+
+    /// Ends the starts that wrote the changes from `first` up to the sequence `last`, which no region has whole.
+    ///
+    /// The earlier tags of those changes are then lost, also if the write has survived. Regions that know the same
+    /// starts add equal records.
+    pub fn give_up(&mut self, first: Dot, last: u64) {
+        let is_inside = |it: &&StartRecord| {
+            it.dot.replica == first.replica
+                && (first.seq..last).contains(&it.dot.seq)
+                && !StartRecord::is_given_up(it.dot, it.id)
+        };
+        let followers = self.0.iter().filter(is_inside).map(|it| it.dot.seq + 1);
+        let seqs: Vec<_> = followers.chain([first.seq]).collect();
+        for dot in seqs.into_iter().map(|seq| Dot::new(first.replica, seq)) {
+            // The record is dropped right after the start that it ends.
+            let number = self.record_of(dot).map_or(0, |ended| ended.number);
+            self.add(StartRecord { dot, id: StartRecord::given_up_id(dot), number });
         }
     }
 
@@ -125,7 +161,7 @@ impl StartRecords {
         tags.iter().all(|tag| applied.contains(&tag.dot) || self.tag(tag.dot) == tag)
     }
 
-    fn of_region(&self, region: RegionId) -> &[StartRecord] {
+    pub(crate) fn of_region(&self, region: RegionId) -> &[StartRecord] {
         let begin = self.0.partition_point(|it| it.dot.replica.region < region);
         let end = self.0.partition_point(|it| it.dot.replica.region <= region);
         &self.0[begin..end]
@@ -174,6 +210,42 @@ mod tests {
     fn a_change_that_has_not_arrived_is_lost_only_if_its_start_has_ended() {
         assert!(!is_lost(12, Some(60)) && !is_lost(12, Some(7)));
         assert!(is_lost(12, Some(30)) && is_lost(12, None));
+    }
+
+    #[test]
+    fn the_tags_of_given_up_changes_are_lost_and_their_new_ones_are_not() {
+        let before: StartRecords = [record(3, 30), record(6, 60)].into_iter().collect();
+        let applied = vector(&[("a", 9)]);
+        let dots = || (1..=9).map(|seq| Dot::new(replica("a"), seq));
+        let lost_from = |first| {
+            let mut after = before.clone();
+            after.give_up(Dot::new(replica("a"), first), 9);
+            assert!(dots().all(|dot| !after.is_lost(after.tag(dot), &applied)));
+            let lost = dots().filter(|dot| after.is_lost(before.tag(*dot), &applied));
+            lost.map(|dot| dot.seq).collect::<Vec<_>>()
+        };
+        // The changes 3 and 6 are the records themselves, and write no item.
+        assert_eq!(lost_from(2), [2, 4, 5, 7, 8, 9]);
+        assert_eq!(lost_from(5), [5, 7, 8, 9]);
+        assert_eq!(lost_from(6), [7, 8, 9]);
+        assert_eq!(lost_from(9), [9]);
+    }
+
+    #[test]
+    fn given_up_records_stay_in_their_range_and_depend_on_nothing_else() {
+        let first = Dot::new(replica("a"), 5);
+        let mut records: StartRecords = [3, 6, 9].map(|seq| record(seq, seq)).into_iter().collect();
+        let mut with_later = records.clone();
+        with_later.add(record(12, 12));
+        records.give_up(first, 9);
+        with_later.give_up(first, 9);
+        with_later.give_up(first, 9);
+        let added = records.as_slice().iter().filter(|it| StartRecord::is_given_up(it.dot, it.id));
+        let added: Vec<_> = added.map(|it| (it.dot.seq, it.number)).collect();
+        assert_eq!(added, [(5, 3), (7, 6)]);
+        assert_eq!(records.next_number(first.replica.region), 10);
+        records.add(record(12, 12));
+        assert_eq!(records, with_later);
     }
 
     #[test]

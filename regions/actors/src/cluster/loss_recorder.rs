@@ -68,7 +68,7 @@ impl LossRecorder {
         }
     }
 
-    /// Records what [`Self::catch_up`] has left, and every later removal.
+    /// Records what [`Self::catch_up`] has left, and every later removal or partial copy.
     pub(crate) async fn run(mut self) {
         loop {
             while !self.is_done() {

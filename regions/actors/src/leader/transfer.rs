@@ -82,7 +82,11 @@ impl TransferStep {
             }
             Self::Adopt(head) => result.adopted = leader.states().adopt(&head)?,
             Self::GiveUp(seen) => {
+                #[cfg(feature = "planted-bugs")]
+                let catalog = leader.machine.catalog().clone();
                 result.adopted = leader.states().skip_lost_changes(&seen)?;
+                #[cfg(feature = "planted-bugs")]
+                crate::planted::forget_given_up(leader.states(), catalog)?;
             }
         }
         Ok(result)

@@ -70,12 +70,22 @@ impl LossStatus {
         Some(loss)
     }
 
+    /// Notes that changes of `region` are about to be given up, unless that is noted already.
+    pub(crate) fn add_partial_copy(&self, region: RegionId) {
+        let cause = LossCause::Partial;
+        let mut unrecorded = self.unrecorded();
+        if !unrecorded.losses.iter().any(|loss| loss.region == region && loss.cause == cause) {
+            unrecorded.add(Loss { at_ms: wall_ms(), region, cause });
+            self.added.notify_one();
+        }
+    }
+
     /// Forgets a loss that is recorded, or that has not happened.
     pub(crate) fn withdraw(&self, loss: Loss) {
         self.unrecorded().losses.retain(|other| *other != loss);
     }
 
-    /// Waits until a removal has been added since the last call.
+    /// Waits until a removal or a partial copy has been added since the last call.
     pub(crate) async fn added(&self) {
         self.added.notified().await;
     }
@@ -96,7 +106,7 @@ impl LossStatus {
         let next = Dot::new(own, view.vector().get(&own) + 1);
         let is_joining = view.catalog().members().is_some_and(|it| it.is_joining(own.region));
         for loss in unrecorded {
-            let is_excused = is_joining && loss.region == own.region;
+            let is_excused = is_joining && loss.has_ended(own.region);
             if !is_excused && loss.has_happened(view.catalog()) && !all.covers(loss) {
                 all.add(LossRecord::new(loss, next, view.vector()));
             }

@@ -6,13 +6,15 @@
 use core::time::Duration;
 
 use tokio::time::sleep;
-use tombolo_causality::VersionVector;
+use tombolo_causality::{Session, TaggedVector, VersionVector};
 use tombolo_datatypes::Operation;
-use tombolo_replication::Consistency;
+use tombolo_region::{Client, ClientContext};
 use tombolo_replication::leader::Condition;
+use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{ErrorCode, Guarantees, Item, ItemWrite, WriteOptions};
+use tombolo_replication::{Consistency, StartRecord};
 
-use super::{Application, json, values, write};
+use super::{Application, CallResult, json, short_key, values, write};
 use crate::coverage::PathKind;
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
@@ -30,6 +32,8 @@ const HORIZON_PAUSES_MAX: usize = 20;
 pub(super) struct ShownWrite {
     key: u64,
     item: Item,
+    /// The item's version, with the tags that REST gives it.
+    version: TaggedVector,
 }
 
 impl Application<'_> {
@@ -46,14 +50,30 @@ impl Application<'_> {
             if matches!(self.write_one(region, deed, options).await, Some(Ok(_))) {
                 continue;
             }
-            if let Some(Ok(item)) = self.get(region, DEEDS, key, Consistency::Eventual).await
-                && values(&item) == [value]
+            if let Some(Ok(shown)) = self.show(region, key).await
+                && values(&shown.item) == [value]
             {
-                seen.push(ShownWrite { key, item });
+                seen.push(shown);
             }
             key = self.0.next_number();
         }
         seen
+    }
+
+    /// Reads a deed as `region` has it.
+    async fn show(self, region: RegionIndex, key: u64) -> CallResult<ShownWrite> {
+        let name = short_key(&key.to_string());
+        let consistency = Some(Consistency::Eventual);
+        let guarantees = Guarantees { consistency, ..Guarantees::default() };
+        self.call_region(region, async move |region| {
+            let mut context = ClientContext::new(Hop::First, Session::new());
+            let item =
+                Client::new(region, &mut context).get(DEEDS, &name, None, guarantees).await?.item;
+            let tags = context.starts(region).tags(&item.version);
+            let version = TaggedVector { vector: item.version.clone(), tags };
+            Ok(ShownWrite { key, item, version })
+        })
+        .await
     }
 
     /// Writes on each of the versions, after healing. That must succeed exactly if the deed still has the value.
@@ -61,14 +81,14 @@ impl Application<'_> {
         let Some(region) = self.living_regions().next() else { return Ok(()) };
         let versions = seen.iter().flat_map(|write| write.item.version.iter());
         let is_collected = self.await_horizon(region, versions.collect()).await;
-        for ShownWrite { key, item } in seen {
+        for ShownWrite { key, item, version } in seen {
             let now = loop {
                 match self.get(region, DEEDS, key, Consistency::Strong).await {
                     Some(Ok(now)) => break now,
                     _ => self.0.wait_to_retry(DEEDS, region).await?,
                 }
             };
-            let condition = Some(Condition::version(item.version.clone()));
+            let condition = Some(Condition::Versions(vec![version.clone()]));
             let deed = ItemWrite { condition, ..write(DEEDS, key, Operation::Put(json("0"))) };
             let has_matched = match self.write_one(region, deed, WriteOptions::default()).await {
                 Some(Ok(_)) => true,
@@ -76,9 +96,10 @@ impl Application<'_> {
                 _ => continue,
             };
             let is_void = values(&now) != values(&item);
-            if has_matched == is_void {
+            // A write that was given up may have survived. Its version is refused all the same.
+            if has_matched == is_void && (has_matched || !self.is_given_up(region, &version).await)
+            {
                 let verdict = if has_matched { "accepts" } else { "refuses" };
-                let version = &item.version;
                 let [now, then] = [&now, &item].map(values);
                 let detail =
                     format!("deed {key} is {now:?}, and {verdict} {version:?} of {then:?}");
@@ -89,6 +110,16 @@ impl Application<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Returns true if `version` names a change that `region` knows as given up.
+    async fn is_given_up(self, region: RegionIndex, version: &TaggedVector) -> bool {
+        let starts = self.call_region(region, async |region| {
+            Ok(region.data().view().catalog().starts().clone())
+        });
+        let Some(Ok(starts)) = starts.await else { return false };
+        let mut records = version.vector.dots().filter_map(|dot| starts.record_of(dot));
+        records.any(|record| StartRecord::is_given_up(record.dot, record.id))
     }
 
     /// Returns true once the collection horizon of `region` includes `changes`.

@@ -9,7 +9,7 @@ mod stale_copy;
 
 use std::sync::Arc;
 
-use tombolo_causality::{ReplicaId, VersionVector};
+use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::limits::STREAMS_MAX;
 use tombolo_replication::leader::{JoinScope, Leader, MergeAuthority, StateJoinError};
@@ -258,10 +258,17 @@ impl StateImporter<'_> {
 
     /// Advances streams to `seen` when no region holds more of the missing changes than was already imported.
     /// Returns the streams that advanced.
+    ///
+    /// The same group marks the changes as given up. Their versions would otherwise pass for collected deletions.
     pub fn skip_lost_changes(&mut self, seen: &CausalBound) -> Result<Streams, StateImportError> {
         let ours = &self.overlay.position().streams;
         let is_behind = |(origin, at): &(ReplicaId, StreamPosition)| ours.get(origin).seq < at.seq;
         let streams: Streams = seen.streams.iter().filter(is_behind).collect();
+        let mut catalog = Catalog::clone(self.leader.catalog());
+        for (origin, at) in streams.iter() {
+            catalog.give_up(Dot::new(origin, ours.get(&origin).seq + 1), at.seq);
+        }
+        self.import_catalog(catalog)?;
         self.overlay.stage_position(&streams, seen.stamp_floor)?;
         let adopted = Adopted { streams, ..Adopted::default() };
         self.leader.adopt(&adopted, seen.stamp_floor);

@@ -28,17 +28,33 @@ pub(super) fn alarms(status: &ClusterStatus) -> Vec<Finding> {
 
 fn alarm(loss: &LossBody) -> Finding {
     let LossBody { region, cause, at, .. } = loss;
+    let (title, effect, step) = if cause == "partial" {
+        (
+            format!("Transactions of {region} may be incomplete"),
+            format!("Some items may have the last writes of {region}, while others lack them."),
+            format!(
+                "Compare the items that the last transactions in {region} wrote with your application's \
+                 records, and write the missing parts again."
+            ),
+        )
+    } else {
+        (
+            format!("Writes of {region} may be lost"),
+            format!("Writes that only {region} held are missing, and nothing can list them."),
+            "Check your application's records from before that time. `tombolo members` shows the \
+             last known changes."
+                .to_owned(),
+        )
+    };
+    let advice = format!(
+        "{step} This finding ends after seven days; see \
+         docs/concepts/guarantees.md#the-record-of-losses."
+    );
     Finding {
         id: format!("loss-{region}-{cause}"),
-        title: format!("Writes of {region} may be lost"),
+        title,
         since: Some(at.clone()),
-        effect: format!("Writes that only {region} held are missing, and nothing can list them."),
-        ..Finding::warning(
-            Check::Losses,
-            loss.to_string(),
-            "Check your application's records from before that time. `tombolo members` shows the \
-             last known changes. This finding ends after seven days; see \
-             docs/concepts/guarantees.md#the-record-of-losses.",
-        )
+        effect,
+        ..Finding::warning(Check::Losses, loss.to_string(), advice)
     }
 }

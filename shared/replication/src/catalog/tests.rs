@@ -145,3 +145,16 @@ fn the_later_definition_wins() {
     // The definition arrived in an earlier head, ahead of its stream.
     assert_eq!(after.joined(&at(1), &before, &at(2)), after);
 }
+
+#[test]
+fn given_up_changes_get_a_record_once_all_members_read_it_unless_they_are_agreed() {
+    let replica = crate::fixtures::replica("a");
+    let agreed = ReplicaId { partition: tombolo_causality::Partition::AGREED, ..replica };
+    let mut catalog = Catalog::default();
+    catalog.give_up(Dot::new(replica, 5), 9);
+    catalog.upgrade(StartRecord::PROTOCOL_MIN);
+    catalog.give_up(Dot::new(agreed, 5), 9);
+    assert!(catalog.starts().is_empty());
+    catalog.give_up(Dot::new(replica, 5), 9);
+    assert_eq!(catalog.starts().as_slice().len(), 1);
+}

@@ -8,14 +8,19 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::{Dot, ReplicaId, StartId, VersionVector};
 
-use crate::StartRecords;
+use crate::{StartRecord, StartRecords};
 
 /// The ids of starts, by the changes that record them.
 pub type StartIds = BTreeMap<Dot, StartId>;
 
-/// Returns the ids of `records`.
+/// Returns the ids of `records`, without those of given-up changes: a disk that returns lacks them, and is no fork.
+///
+/// A region's full list stays whole, because its length shows that older records may be dropped.
 pub fn start_ids(records: &StartRecords) -> StartIds {
-    records.as_slice().iter().map(|record| (record.dot, record.id)).collect()
+    let is_full = |region| records.of_region(region).len() == StartRecords::PER_REGION_MAX;
+    let ids = records.as_slice().iter().map(|record| (record.dot, record.id));
+    ids.filter(|(dot, id)| !StartRecord::is_given_up(*dot, *id) || is_full(dot.replica.region))
+        .collect()
 }
 
 /// Returns the last common sequence of each stream that has forked. Both regions have applied all of `shared`.
@@ -26,7 +31,8 @@ pub fn fork_points(
 ) -> BTreeMap<ReplicaId, u64> {
     let mut points = BTreeMap::new();
     for (one, other) in [(ours, theirs), (theirs, ours)] {
-        for (dot, id) in one {
+        // An earlier release lists the records of given-up changes too.
+        for (dot, id) in one.iter().filter(|(dot, id)| !StartRecord::is_given_up(**dot, **id)) {
             if shared.contains(dot) && other.get(dot) != Some(id) && !may_have_dropped(other, *dot)
             {
                 let before = dot.seq.saturating_sub(1);
@@ -71,6 +77,26 @@ mod tests {
     #[test]
     fn a_record_beyond_the_shorter_history_is_no_fork() {
         assert_eq!(common(&[(2, 1)], &[(2, 1), (10, 2)]), None);
+    }
+
+    #[test]
+    fn given_up_changes_are_no_fork_from_the_disk_that_has_them() {
+        let record = |seq| StartRecord {
+            dot: Dot::new(replica("a"), seq),
+            id: StartId::from_random(seq),
+            number: seq,
+        };
+        let shared = vector(&[("a", 5_000)]);
+        for (count, listed) in [(2, 2), (StartRecords::PER_REGION_MAX as u64, 1024)] {
+            let disk: StartRecords = (1..=count).map(record).collect();
+            let mut cluster = disk.clone();
+            cluster.give_up(Dot::new(replica("a"), 4_000), 5_000);
+            assert_eq!(start_ids(&cluster).len(), listed);
+            let unfiltered = cluster.as_slice().iter().map(|it| (it.dot, it.id)).collect();
+            for theirs in [start_ids(&cluster), unfiltered] {
+                assert_eq!(fork_points(&start_ids(&disk), &theirs, &shared), BTreeMap::new());
+            }
+        }
     }
 
     #[test]

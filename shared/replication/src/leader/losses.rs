@@ -6,8 +6,9 @@ use crate::{Body, Change, Loss, LossRecord};
 impl Leader {
     /// Authors the record of `loss`.
     pub fn record_loss(&mut self, now_ms: u64, loss: Loss) -> Result<Change, WriteRefusal> {
-        if !self.catalog().gate().allows(Loss::PROTOCOL_MIN) {
-            return Err(WriteRefusal::UpgradeNeeded { protocol_min: Loss::PROTOCOL_MIN });
+        let protocol_min = loss.cause.protocol_min();
+        if !self.catalog().gate().allows(protocol_min) {
+            return Err(WriteRefusal::UpgradeNeeded { protocol_min });
         }
         if !self.is_member() {
             return Err(WriteRefusal::NotAMember);
@@ -41,6 +42,8 @@ mod tests {
 
         catalog.upgrade(Loss::PROTOCOL_MIN);
         leader.replace_catalog(Arc::new(catalog));
+        let partial = leader.record_loss(2, Loss { cause: LossCause::Partial, ..loss });
+        assert_eq!(partial, Err(WriteRefusal::UpgradeNeeded { protocol_min: 7 }));
         let change = leader.record_loss(2, loss).unwrap();
         follower.apply(&change, |_| Ok::<_, ()>(None)).unwrap();
         let record = LossRecord { loss, dot: change.dot, last: vector(&[("b", 4)]) };

@@ -10,7 +10,7 @@ use super::{Loss, LossCause, LossRecords, writes_of};
 /// The losses that a region has yet to record, or to rule out.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct UnrecordedLosses {
-    /// The noticed losses, in order. At most one is the region's own.
+    /// The noticed losses, in order. At most one is of the region's own directory.
     pub losses: Vec<Loss>,
     /// The open question about its own directory.
     pub suspicion: Option<Suspicion>,
@@ -123,14 +123,14 @@ impl UnrecordedLosses {
         }
     }
 
-    /// Returns true if a loss of `region` waits for its record.
+    /// Returns true if a loss of the directory or the membership of `region` waits for its record.
     pub fn has_loss_of(&self, region: RegionId) -> bool {
-        self.losses.iter().any(|loss| loss.region == region)
+        self.losses.iter().any(|loss| loss.has_ended(region))
     }
 
     /// Drops all that concerns the directory of the region `own`, because that is joining or removed.
     pub fn excuse(&mut self, own: RegionId) {
-        self.losses.retain(|loss| loss.region != own);
+        self.losses.retain(|loss| !loss.has_ended(own));
         self.suspicion = None;
     }
 }

@@ -14,7 +14,7 @@ use tombolo_replication::state_transfer::PartContent;
 use tombolo_replication::state_transfer::coordinator::{
     TransferAction, TransferContext, TransferCoordinator, TransferEvent,
 };
-use tombolo_replication::{Streams, intake};
+use tombolo_replication::{LossCause, Streams, intake};
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{Exhausted, PendingTransfer, Spool, StorageError, with_causes};
 
@@ -27,6 +27,7 @@ use crate::host::watch;
 use crate::leader::intake::{IntakeActor, deliver_to_intake};
 use crate::leader::{ImportError, LeaderActor, RunTransferStep, TransferStep, join_beside};
 use crate::status::health::RegionHealth;
+use crate::status::loss_status::LossStatus;
 use crate::status::metrics::RegionMetrics;
 use crate::status::transfer_status::TransferStatus;
 
@@ -45,6 +46,7 @@ pub(crate) struct TransferRecipient {
     pub(crate) spool: SpoolOptions,
     pub(crate) health: Arc<RegionHealth>,
     pub(crate) transfer: Arc<TransferStatus>,
+    pub(crate) losses: Arc<LossStatus>,
     pub(crate) metrics: Arc<RegionMetrics>,
     pub(crate) leader: Addr<LeaderActor>,
     pub(crate) intake: Addr<IntakeActor>,
@@ -248,6 +250,7 @@ impl TransferRecipient {
             }
             TransferAction::GiveUp(seen) => {
                 tracing::error!(streams = ?seen.streams.vector(), "no region holds these changes");
+                self.note_partial_copy(&seen.streams).await;
                 in_progress.step =
                     Some(self.start_step(TransferStep::GiveUp(seen), TransferEvent::GivenUp));
             }
@@ -262,6 +265,23 @@ impl TransferRecipient {
             }
         }
         Ok(())
+    }
+
+    /// Notes the loss before the `lost` streams are given up, so that a crash cannot hide it.
+    async fn note_partial_copy(&self, lost: &Streams) {
+        if !self.donors.views.load().catalog().gate().allows(LossCause::Partial.protocol_min()) {
+            return;
+        }
+        for (origin, _) in lost.iter().filter(|(origin, _)| !origin.is_agreed()) {
+            self.losses.add_partial_copy(origin.region);
+        }
+        // The recorder of losses repeats a write that has failed.
+        if let Err(error) = self.losses.store().await {
+            tracing::warn!(
+                error = with_causes(&error),
+                "cannot write the file of unrecorded losses"
+            );
+        }
     }
 
     fn request(&self, donor: RegionId, request: Frame, in_progress: &mut InProgress) {

@@ -7,9 +7,10 @@ use tombolo_replication::{Body, Loss, LossCause};
 use super::values::{number, replica};
 
 pub(super) fn body() -> impl Strategy<Value = Body> {
-    use LossCause::{Empty, Outdated, Recovered, Removed, Restored, RolledBack};
-    let cause =
-        prop::sample::select(vec![Empty, Restored, Outdated, RolledBack, Removed, Recovered]);
+    use LossCause::{Empty, Outdated, Partial, Recovered, Removed, Restored, RolledBack};
+    let cause = prop::sample::select(vec![
+        Empty, Restored, Outdated, RolledBack, Removed, Recovered, Partial,
+    ]);
     let start = (any::<u64>(), number())
         .prop_map(|(id, number)| Body::Start { id: StartId::from_random(id), number });
     let loss = (number(), replica(), cause)
