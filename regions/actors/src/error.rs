@@ -16,8 +16,8 @@ use tombolo_storage::database::DatabaseError;
 pub use tombolo_replication::request::Shortfall;
 
 pub use self::impairment::Impairment;
-pub(crate) use self::request::LINK_PAUSED;
 pub use self::request::{ForwardReply, IndexError, Obstacle, RequestError, UNREPLICATED};
+pub(crate) use self::request::{LAGGING, LINK_PAUSED};
 pub use self::start::StartError;
 pub use self::warning::ChangeWarning;
 

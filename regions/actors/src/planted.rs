@@ -67,11 +67,13 @@ pub enum Bug {
     StallIgnored,
     /// Changes that are given up get no start record, so their versions still match.
     GivenUpVersionAccepted,
+    /// Every region that answers counts as keeping up, so a table moves behind a backlog.
+    LagIgnored,
 }
 
 impl Bug {
     /// All bugs.
-    pub const ALL: [Self; 20] = [
+    pub const ALL: [Self; 21] = [
         Self::AcknowledgedEarly,
         Self::TieToTheLatecomer,
         Self::IncarnationReused,
@@ -92,6 +94,7 @@ impl Bug {
         Self::StartIdRepeated,
         Self::StallIgnored,
         Self::GivenUpVersionAccepted,
+        Self::LagIgnored,
     ];
 
     /// Its name on the page of findings.
@@ -117,6 +120,7 @@ impl Bug {
             Self::StartIdRepeated => "start id repeated",
             Self::StallIgnored => "stall ignored",
             Self::GivenUpVersionAccepted => "given-up version accepted",
+            Self::LagIgnored => "lag ignored",
         }
     }
 }
@@ -163,6 +167,10 @@ pub(crate) fn alter_start_id(random: u64) -> u64 {
 
 pub(crate) fn ignores_stalls() -> bool {
     is_planted(Bug::StallIgnored)
+}
+
+pub(crate) fn ignores_lag() -> bool {
+    is_planted(Bug::LagIgnored)
 }
 
 /// Puts back the catalog from `before` changes were given up.

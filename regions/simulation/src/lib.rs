@@ -39,6 +39,8 @@ mod fork_replay;
 mod founding;
 pub mod history;
 mod invariant;
+#[cfg(test)]
+mod lagging_homes;
 mod log_lines;
 #[cfg(test)]
 mod lost_donors;

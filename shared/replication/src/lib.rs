@@ -86,7 +86,7 @@ pub use membership::{
 };
 pub use reign::{
     Cut, Holder, HomeDeclaration, Opening, Reconfiguration, Redundancy, Reign, ReignEnd,
-    TableGroupRefusal, TableGroupRule, Takeover, successor,
+    TableGroupRefusal, TableGroupRule, Takeover, successors,
 };
 pub use schema::{EvictionPolicy, INDEXES_MAX, IndexDefinition, Schema, SchemaError};
 pub use starts::{StartRecord, StartRecords};

@@ -20,7 +20,7 @@ use tombolo_causality::{Dot, RegionId, ReplicaId};
 
 pub use self::cut::Cut;
 pub use self::declaration::HomeDeclaration;
-pub use self::failure_detector::successor;
+pub use self::failure_detector::successors;
 pub use self::group::{TableGroupRefusal, TableGroupRule};
 pub use self::reconfiguration::{Opening, Reconfiguration};
 use crate::{Acks, Membership};

@@ -11,10 +11,12 @@
 mod calls;
 mod failover;
 mod handover;
+mod keeping_up;
 mod moves;
 mod obstacles;
 mod outage;
 mod path_check;
+mod pauses;
 mod redundancy;
 mod retries;
 mod steps;
@@ -36,6 +38,7 @@ use tombolo_storage::journal::JournalReader;
 
 pub use self::calls::HomeReport;
 pub use self::moves::MovePreview;
+use self::pauses::Pauses;
 pub use self::stranded::{StrandedRule, StrandedWrite};
 use crate::cluster::replicas::Replicas;
 use crate::cluster::tables::TableCalls;
@@ -61,6 +64,7 @@ pub struct Homes {
     trusted_until_ms: AtomicU64,
     /// The last time that a serving home could not agree with a majority, in monotonic ms.
     isolated_ms: AtomicU64,
+    pauses: Pauses,
 }
 
 /// This region's part in the reign of a table.
@@ -113,6 +117,7 @@ impl Homes {
             stranded_rule,
             trusted_until_ms: AtomicU64::new(0),
             isolated_ms: AtomicU64::new(0),
+            pauses: Pauses::default(),
         }
     }
 
@@ -135,6 +140,7 @@ impl Homes {
         let mut awake = None;
         loop {
             let catalog = Arc::clone(&catalogs.borrow_and_update());
+            self.pauses.follow(&catalog);
             let mut before = core::mem::take(&mut known);
             let mut duties = BTreeMap::<Duty, Vec<WatchedTable>>::new();
             for table in catalog.iter() {

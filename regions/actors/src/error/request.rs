@@ -14,6 +14,8 @@ use super::{RouteError, SubmitError, TableError};
 
 /// The cause that errors give for a region behind a paused link.
 pub(crate) const LINK_PAUSED: &str = "the link is paused";
+/// The cause that errors give for a region that does not keep up.
+pub(crate) const LAGGING: &str = "a backlog of changes to or from it would stop the table";
 /// The cause that errors give for a home that runs, but lacks the followers for a `strong` read.
 pub const UNREPLICATED: &str = "its latest write is not replicated";
 
@@ -75,8 +77,9 @@ pub enum RequestError {
     },
     /// The region that should become a table's home cannot take part. Nothing was done.
     #[error(
-        "target region {target} is {}: {cause}; bring it back, or choose another",
-        home_state(cause)
+        "target region {target} is {}: {cause}; {}, or choose another",
+        home_state(cause),
+        if cause == LAGGING { "wait until it has caught up" } else { "bring it back" }
     )]
     TargetUnavailable {
         /// The region.
@@ -247,6 +250,8 @@ fn exhausted(shares: Option<&BTreeMap<RegionId, i64>>, silent: &[RegionId]) -> S
 fn home_state(cause: &str) -> &'static str {
     if cause.starts_with(LINK_PAUSED) {
         "unreachable"
+    } else if cause == LAGGING {
+        "lagging"
     } else if cause.starts_with(UNREPLICATED)
         || cause == SubmitError::TooManyUnconfirmed.to_string()
     {

@@ -6,27 +6,31 @@ use tombolo_causality::RegionId;
 
 use crate::{Acks, Membership, Reign, Takeover};
 
-/// Returns the region that takes over when `suspects` reach each other but not `home`.
+/// Returns the regions that may take over, in their order, when `suspects` reach each other but not `home`.
 ///
 /// They must be at least half of the members, and enough to complete the takeover. A deposed region does not
 /// take the table back from a serving home. It is the last candidate if the home is no member, and so never returns.
-pub fn successor(
+pub fn successors(
     home: RegionId,
     reign: &Reign,
     members: &Membership,
     suspects: &BTreeSet<RegionId>,
-) -> Option<RegionId> {
+) -> Vec<RegionId> {
     let is_home_gone = !members.contains(home);
     let members = members.members();
     let needed = reign.answers_needed(Takeover::Unplanned, members.len());
     if suspects.len() < needed.max(members.len().div_ceil(2)) {
-        return None;
+        return Vec::new();
     }
     let is_eligible =
         |region: &RegionId| reign.takeover.is_some() || !reign.deposed.contains(region);
-    let mut candidates =
-        members.iter().map(|member| member.region).filter(|region| suspects.contains(region));
-    candidates.clone().find(is_eligible).or_else(|| candidates.next().filter(|_| is_home_gone))
+    let regions = members.iter().map(|member| member.region);
+    let (mut candidates, deposed): (Vec<_>, Vec<_>) =
+        regions.filter(|region| suspects.contains(region)).partition(is_eligible);
+    if is_home_gone {
+        candidates.extend(deposed);
+    }
+    candidates
 }
 
 impl Reign {

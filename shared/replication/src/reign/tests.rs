@@ -145,7 +145,7 @@ fn a_deposal_lowers_the_recorded_copies_in_the_same_change() {
     assert_eq!((reign.epoch, reign.redundancy(SEMI_SYNC, &members()).copies), (1, 1));
     // The deposed regions cannot take over without the home, which alone has the new writes.
     assert_eq!(reign.answers_needed(Takeover::Unplanned, 3), 3);
-    assert_eq!(successor(region("a"), &reign, &members(), &lost), None);
+    assert_eq!(successors(region("a"), &reign, &members(), &lost), []);
     assert_eq!(reign.deposal(&lost, SEMI_SYNC, &members()), None);
     assert!(reign.is_degraded(SEMI_SYNC, &members()));
     assert!(!before.reign.is_degraded(SEMI_SYNC, &members()));
@@ -155,12 +155,12 @@ fn a_deposal_lowers_the_recorded_copies_in_the_same_change() {
 fn one_cut_link_moves_no_home_and_a_deposed_home_is_ineligible() {
     let of = |table: &TableDefinition, suspects: &[&str]| {
         let suspects = suspects.iter().copied().map(region).collect();
-        successor(table.shape.strategy.home().unwrap(), &table.reign, &members(), &suspects)
+        successors(table.shape.strategy.home().unwrap(), &table.reign, &members(), &suspects)
     };
     let table = served_by_a(Acks::Sync);
-    assert_eq!(of(&table, &["b"]), None);
-    assert_eq!(of(&table, &["b", "c"]), Some(region("b")));
-    assert_eq!(of(&opened(&failed_over(&table)), &["a", "c"]), Some(region("c")));
+    assert_eq!(of(&table, &["b"]), []);
+    assert_eq!(of(&table, &["b", "c"]), ["b", "c"].map(region));
+    assert_eq!(of(&opened(&failed_over(&table)), &["a", "c"]), [region("c")]);
 }
 
 #[test]
@@ -168,11 +168,11 @@ fn a_deposed_region_is_the_last_candidate_if_the_home_is_no_member() {
     let table = opened(&failed_over(&served_by_a(Acks::Async)));
     let of = |members: &[&str], suspects: &[&str]| {
         let suspects = suspects.iter().copied().map(region).collect();
-        successor(region("b"), &table.reign, &crate::fixtures::founding(members), &suspects)
+        successors(region("b"), &table.reign, &crate::fixtures::founding(members), &suspects)
     };
-    assert_eq!(of(&["a"], &["a"]), Some(region("a")));
-    assert_eq!(of(&["a", "c"], &["a", "c"]), Some(region("c")));
-    assert_eq!(of(&["a", "b"], &["a"]), None);
+    assert_eq!(of(&["a"], &["a"]), [region("a")]);
+    assert_eq!(of(&["a", "c"], &["a", "c"]), ["c", "a"].map(region));
+    assert_eq!(of(&["a", "b"], &["a"]), []);
 }
 
 #[test]

@@ -93,7 +93,7 @@ impl Homes {
         if !is_harmless && self.tables.recall(command.request).await?.is_none() {
             // Peers that are still starting would look like obstacles.
             self.tables.catalog_order.await_group().await?;
-            self.check(&[TableTransition { before, after, needs_former: false }]).await?;
+            self.check(&[TableTransition { before, after, kind: None }]).await?;
         }
         Ok(())
     }

@@ -1,5 +1,8 @@
 //! A follower takes over when the home is unfit and the other followers agree. The agreement's lead moves by
 //! the same rule.
+//!
+//! The first candidate that [keeps up](super::keeping_up) proposes itself. If two do, the agreement takes one step and
+//! refuses the other.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,7 +13,7 @@ use tombolo_causality::{CollectFew as _, RegionId};
 use tombolo_protocol::ProbeReply;
 use tombolo_replication::leader::ReignStep;
 use tombolo_replication::{
-    LeaderFollower, Reconfiguration, TableDefinition, Takeover, majority, successor,
+    LeaderFollower, Reconfiguration, TableDefinition, Takeover, majority, successors,
 };
 
 use super::{Homes, ROUND, WatchedTable, path_check};
@@ -79,19 +82,28 @@ impl Homes {
                 due.push((watched, after_ms));
             }
         }
-        let replies =
-            if due.is_empty() { Vec::new() } else { replicas.poll(Some(home), ROUND).await };
-        // The home may have been heard during the poll.
-        due.retain(|(_, after_ms)| replicas.unfit_ms(home) >= *after_ms);
+        if due.is_empty() {
+            return steps;
+        }
+        let poll = self.poll(Some(home)).await;
+        let mut inherited = Vec::new();
         for (watched, after_ms) in due {
-            let suspects = self.suspects(&replies, after_ms);
+            let suspects = self.suspects(&poll.replies, after_ms);
             let reign = &watched.table.reign;
             let stays = replicas.detours.is_bridged(home)
                 && reign.outlasts_cut(watched.settings.acks, &suspects);
-            if !stays && successor(home, reign, &members, &suspects) == Some(own) {
-                steps.push(watched.step(Reconfiguration::Home(own, Takeover::Unplanned)));
+            let candidates = successors(home, reign, &members, &suspects);
+            if !stays
+                && candidates.contains(&own)
+                && self.first_to_keep_up(&watched.table, &candidates, &poll).await == Some(own)
+            {
+                inherited.push((watched, after_ms));
             }
         }
+        // The home may have been heard meanwhile.
+        inherited.retain(|(_, after_ms)| replicas.unfit_ms(home) >= *after_ms);
+        let takeover = Reconfiguration::Home(own, Takeover::Unplanned);
+        steps.extend(inherited.iter().map(|(watched, _)| watched.step(takeover.clone())));
         steps
     }
 

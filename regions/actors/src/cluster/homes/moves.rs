@@ -40,7 +40,7 @@ fn transition(
             .takeover
             .map_or(kind != Takeover::Forced, |begun| begun == kind || kind == Takeover::Planned);
     let after = table.reconfigured(Reconfiguration::Home(to, kind)).ok().filter(|_| !is_begun)?;
-    Some(TableTransition { before: table, after, needs_former: kind == Takeover::Planned })
+    Some(TableTransition { before: table, after, kind: Some(kind) })
 }
 
 impl Homes {
@@ -83,7 +83,7 @@ impl Homes {
         let harmless: Vec<_> =
             harmless.filter_map(|table| transition(table, to, takeover)).collect();
         self.check(&harmless).await?;
-        let present = self.present_for(Some(to)).await;
+        let present = self.present_for(Some(to)).await.regions();
         let members = self.replicas.membership.members();
         let mut reports = Vec::new();
         let deadline = Instant::now() + ROUND;

@@ -1,22 +1,23 @@
 //! A change of home or strategy is refused if it could not complete, since nobody serves during a takeover.
 //!
-//! The check asks every member about its link with the new home. Regions that fail later can still stall a
-//! takeover.
+//! The check asks every member about its link with the new home, which must also [keep up](super::keeping_up). Regions
+//! that fail later can still stall a takeover.
 
 use tokio::time::{Instant, sleep};
 use tombolo_causality::RegionId;
 use tombolo_protocol::Probe;
-use tombolo_replication::{Strategy, TableDefinition};
+use tombolo_replication::{Strategy, TableDefinition, Takeover};
 
+use super::keeping_up::Poll;
 use super::{Homes, ROUND, TICK};
-use crate::error::Obstacle;
+use crate::error::{LAGGING, Obstacle};
 
 /// A table before and after a change.
 pub(super) struct TableTransition<'a> {
     pub(super) before: &'a TableDefinition,
     pub(super) after: TableDefinition,
-    /// True if the operator has asked for the former home to take part.
-    pub(super) needs_former: bool,
+    /// The kind of move that the operator has asked for, or `None` for a change of the definition.
+    pub(super) kind: Option<Takeover>,
 }
 
 impl Homes {
@@ -25,31 +26,42 @@ impl Homes {
         let Some(first) = transitions.first() else { return Ok(()) };
         // A link that has just come back needs a moment.
         let deadline = Instant::now() + ROUND;
-        loop {
-            let present = self.present_for(first.after.shape.strategy.home()).await;
+        let poll = loop {
+            let poll = self.present_for(first.after.shape.strategy.home()).await;
+            let present = poll.regions();
             match transitions.iter().find_map(|transition| self.obstacle(transition, &present)) {
-                None => return Ok(()),
+                None => break poll,
                 Some(obstacle) if Instant::now() >= deadline => return Err(obstacle),
                 Some(_) => sleep(TICK).await,
             }
+        };
+        for TableTransition { before, after, kind } in transitions {
+            if let Some(home) = after.shape.strategy.home()
+                && before.shape.strategy.home() != Some(home)
+                && kind.is_none_or(|kind| kind == Takeover::Planned)
+                && self.first_to_keep_up(after, &[home], &poll).await.is_none()
+            {
+                return Err(Obstacle::Target(home, LAGGING.to_owned()));
+            }
         }
+        Ok(())
     }
 
-    /// Returns the fit members that answer now, and whose links with `home` work.
-    pub(super) async fn present_for(&self, home: Option<RegionId>) -> Vec<RegionId> {
+    /// Polls the fit members that answer now, and whose links with `home` work.
+    pub(super) async fn present_for(&self, home: Option<RegionId>) -> Poll {
         let replicas = &self.replicas;
         let own = self.replicas.own.region;
         let ask_home = async {
             let home = home.filter(|home| *home != own && replicas.is_usable(*home))?;
             let probe = Probe::default();
             let deadline = Instant::now() + ROUND;
-            replicas.probe(home, &probe, deadline).await.ok().map(|_| home)
+            replicas.probe(home, &probe, deadline).await.ok().map(|probed| probed.reply)
         };
-        let (replies, answered) = tokio::join!(replicas.poll(home, ROUND), ask_home);
-        let linked = replies.iter().filter(|reply| reply.silence_ms <= replicas.silence_ms_max);
-        let all = linked.map(|reply| reply.replica.region).chain(answered).chain([own]);
+        let (poll, of_home) = tokio::join!(self.poll(home), ask_home);
+        let linked = poll.replies.into_iter().filter(|it| it.silence_ms <= replicas.silence_ms_max);
         let members = replicas.membership.members();
-        all.filter(|region| replicas.is_fit(*region) && !members.is_joining(*region)).collect()
+        let counts = |region| replicas.is_fit(region) && !members.is_joining(region);
+        Poll::new(linked.chain(of_home).filter(|reply| counts(reply.replica.region)).collect())
     }
 
     pub(super) fn obstacle(
@@ -57,7 +69,8 @@ impl Homes {
         change: &TableTransition<'_>,
         present: &[RegionId],
     ) -> Option<Obstacle> {
-        let TableTransition { before, after, needs_former } = change;
+        let TableTransition { before, after, kind } = change;
+        let needs_former = *kind == Some(Takeover::Planned);
         let replicas = &self.replicas;
         let lacks = |needed| {
             let shortfall = || replicas.shortfall(needed, present.to_vec());
@@ -70,7 +83,7 @@ impl Homes {
             if !present.contains(&home) {
                 return Some(Obstacle::Target(home, replicas.cause(home)));
             }
-            if let Some(absent) = former.filter(|it| *needs_former && !present.contains(it)) {
+            if let Some(absent) = former.filter(|it| needs_former && !present.contains(it)) {
                 let cause = if replicas.is_fit(absent) {
                     format!("its link with {home} is down")
                 } else {
