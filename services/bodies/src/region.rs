@@ -124,6 +124,25 @@ pub struct RegionBody {
     #[serde(default)]
     #[cfg_attr(feature = "openapi", schema(required, max_items = 16))]
     pub redis_contests: Vec<RedisContestBody>,
+    /// The token's tables whose home is taking over. They take no writes meanwhile.
+    #[cfg_attr(feature = "openapi", schema(required, nullable = false))]
+    pub takeovers: Option<Vec<TakeoverBody>>,
+}
+
+/// A change of a table's home that has begun, and has not ended.
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Takeover))]
+pub struct TakeoverBody {
+    pub table: String,
+    /// The region that takes over.
+    pub home: String,
+    /// The region that has served the table last.
+    #[cfg_attr(feature = "openapi", schema(required))]
+    pub former: Option<String>,
+    /// The latest change of the table's definition.
+    pub change: String,
+    /// The time for which this region has known the table to be without a serving home.
+    pub lasted_ms: u64,
 }
 
 /// A Redis database without a home, in which several regions have popped from one key or taken one lock.

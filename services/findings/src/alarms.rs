@@ -12,6 +12,7 @@ mod losses;
 mod redis;
 pub(crate) mod regions;
 pub(crate) mod security;
+mod stalled_tables;
 mod tables;
 
 use tombolo_bodies::tables::TableBody;
@@ -23,6 +24,7 @@ use crate::status::ClusterStatus;
 pub fn alarms(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding> {
     let mut alarms = links::alarms(status, tables);
     alarms.extend(homes::alarms(status, tables));
+    alarms.extend(stalled_tables::alarms(status, tables));
     alarms.extend(regions::alarms(status, tables));
     alarms.extend(capacity::alarms(status));
     alarms.extend(absences::alarms(status));

@@ -76,7 +76,8 @@ checks! {
         stopped: ""
     Losses("losses")
         running: "an event of the last seven days that \
-            [may have lost acknowledged writes](../concepts/guarantees.md#the-record-of-losses)"
+            [may have lost acknowledged writes](../concepts/guarantees.md#the-record-of-losses), \
+            or a part of a transaction"
         stopped: ""
     Memory("memory")
         running: "memory near its limit"
@@ -121,7 +122,8 @@ checks! {
             list"
     Tables("tables")
         running: "a table that has lost its leader or followers, or has fewer copies \
-            than usual; [two tables of one name](../concepts/data-types.md#two-tables-of-one-name); as a notice, a \
+            than usual; a takeover that has lasted 5 s; writes that wait for lagging followers; \
+            [two tables of one name](../concepts/data-types.md#two-tables-of-one-name); as a notice, a \
             table that is away from its [declared home](../operating/failover.md#move-the-leaders-back). \
             While the asked region reaches all others, also a table that would \
             stop with the loss of one region: through a home without automatic failover, \

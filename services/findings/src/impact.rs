@@ -44,6 +44,8 @@ struct Reachability<'a> {
     direct: Vec<&'a str>,
     /// The regions that get changes and requests only through a third one.
     relayed: Vec<&'a str>,
+    /// True if a majority of the voters outlasts the loss of one.
+    can_fail_over: bool,
 }
 
 impl ImpactLevel {
@@ -79,7 +81,14 @@ pub(crate) fn effects(
         let links = status.other_links_to(name);
         links.iter().any(|(relay, link)| direct.contains(relay) && link.is_connected())
     });
-    let reach = Reachability { peer: &link.peer, lag: link.lag(), members, direct, relayed };
+    let reach = Reachability {
+        peer: &link.peer,
+        lag: link.lag(),
+        members,
+        direct,
+        relayed,
+        can_fail_over: can_fail_over(status),
+    };
     let mut groups = BTreeMap::<_, Vec<&str>>::new();
     for table in tables {
         let (level, text) = reach.effect(&table.strategy, &table.deposed);
@@ -99,6 +108,10 @@ pub(crate) fn effects(
         .collect()
 }
 
+fn can_fail_over(status: &ClusterStatus) -> bool {
+    status.agreement().is_none_or(|agreement| agreement.voters.len() >= 3)
+}
+
 /// The tables in which some requests fail.
 pub(crate) fn failing(effects: &[TableImpact]) -> BTreeSet<String> {
     let failing = effects.iter().filter(|effect| effect.level == ImpactLevel::Failing);
@@ -112,7 +125,7 @@ impl Reachability<'_> {
             StrategyBody::LeaderFollower { home, failover_after_ms, .. }
                 if !self.is_holder(home) =>
             {
-                (ImpactLevel::Failing, Self::lost_home(home, *failover_after_ms))
+                (ImpactLevel::Failing, self.lost_home(home, *failover_after_ms))
             }
             StrategyBody::LeaderFollower { home, acks, followers, .. } => {
                 let all = self.members.len().saturating_sub(1 + deposed.len());
@@ -158,9 +171,10 @@ impl Reachability<'_> {
         }
     }
 
-    fn lost_home(home: &str, failover_after_ms: Option<u64>) -> String {
+    fn lost_home(&self, home: &str, failover_after_ms: Option<u64>) -> String {
         let outlook = match failover_after_ms {
-            Some(_) => " It moves by itself if enough regions are left.",
+            Some(_) if self.can_fail_over => " It moves by itself if enough regions are left.",
+            Some(_) => " It does not move by itself, because that needs three voters.",
             None => "",
         };
         format!("No writes or strong reads, as the home is {home}.{outlook}")
@@ -250,7 +264,14 @@ fn reach<'a>(
     let (direct, mut relayed): (Vec<_>, Vec<_>) =
         members.iter().copied().partition(|name| *name == from || connects(from, name));
     relayed.retain(|name| direct.iter().any(|relay| connects(relay, name)));
-    Reachability { peer, lag: String::new(), members, direct, relayed }
+    Reachability {
+        peer,
+        lag: String::new(),
+        members,
+        direct,
+        relayed,
+        can_fail_over: can_fail_over(status),
+    }
 }
 
 #[cfg(test)]
@@ -272,6 +293,7 @@ mod tests {
             members: vec!["a", "b", "c"],
             direct,
             relayed,
+            can_fail_over: true,
         };
         let lagging = reach(vec!["a", "b", "c"], vec![]);
         let cut = reach(vec!["a", "b"], vec!["c"]);

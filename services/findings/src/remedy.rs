@@ -85,6 +85,21 @@ impl Remedy {
         Self { tables: vec![name.clone()], ..remedy }
     }
 
+    /// Returns the move that ends a stalled takeover of `table`. The `kind` is `planned` or `forced`.
+    pub(crate) fn end_takeover(
+        status: &ClusterStatus,
+        table: &TableBody,
+        to: &str,
+        kind: &'static str,
+    ) -> Self {
+        let cost = match kind {
+            "planned" => "No write is lost.",
+            _ => "Even acknowledged writes may be missing until the other regions have caught up.",
+        };
+        let label = format!("Let {to} serve {}", table.name);
+        Self { label, cost: cost.to_owned(), ..Self::fail_over(status, table, to, kind) }
+    }
+
     /// Returns one move of all `tables` of the lost `home`. The `kind` is `unplanned` or `forced`.
     pub(crate) fn fail_over_all(
         status: &ClusterStatus,

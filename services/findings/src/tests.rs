@@ -5,6 +5,7 @@ mod capacity;
 mod homes;
 mod losses;
 mod spaces;
+mod stalled_tables;
 mod summaries;
 
 use serde_json::{Value, json};

@@ -9,11 +9,12 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use tombolo_bodies::region::{
     CertificateBody, DeficitBody, DeficitsBody, ExceptionBody, FeedBody, HealthBody, JwksBody,
-    NodeBody, RegionBody, ResourcesBody, SecurityBody,
+    NodeBody, RegionBody, ResourcesBody, SecurityBody, TakeoverBody,
 };
 use tombolo_causality::{CollectFew as _, VersionVector};
 use tombolo_region::{Deficit, Deficits, Impairment, Region, SubmitError};
 use tombolo_replication::access::Grants;
+use tombolo_replication::fork::start_ids;
 use tombolo_settings::ListenerUrl;
 use tombolo_storage::{NodeRecord, View};
 use tombolo_tls::CertificateExpiry;
@@ -64,8 +65,23 @@ pub(crate) fn vector_object(vector: &VersionVector) -> BTreeMap<String, u64> {
 }
 
 fn start_ids_object(view: &View) -> BTreeMap<String, u32> {
-    let records = view.catalog().starts().as_slice();
-    records.iter().map(|record| (record.dot.to_string(), record.id.0.get())).collect()
+    let ids = start_ids(view.catalog().starts());
+    ids.iter().map(|(dot, id)| (dot.to_string(), id.0.get())).collect()
+}
+
+fn takeover_bodies(region: &Region, view: &View, grants: &Grants) -> Vec<TakeoverBody> {
+    let takeovers = region.cluster().homes().takeovers(view.catalog()).into_iter();
+    let visible = takeovers.filter(|(table, _)| grants.may_see_definition(table.name.as_str()));
+    let bodies = visible.filter_map(|(table, lasted)| {
+        Some(TakeoverBody {
+            table: table.name.to_string(),
+            home: table.shape.strategy.home()?.to_string(),
+            former: table.reign.holder.map(|holder| holder.replica.region.to_string()),
+            change: table.last_changed_by().to_string(),
+            lasted_ms: lasted.as_millis().try_into().unwrap_or(u64::MAX),
+        })
+    });
+    bodies.collect()
 }
 
 /// Answers `GET /v1/region`.
@@ -116,6 +132,7 @@ pub(crate) async fn get(
         impairment: region.health().impairment().map(Impairment::name).map(str::to_owned),
         resolver_failures: resolvers::failures(region, grants),
         redis_contests: redis.map(|redis| redis.contests(grants)).unwrap_or_default(),
+        takeovers: Some(takeover_bodies(region, &view, grants)),
         console_url: admin_url.map(|url| format!("{url}{}/console", cx.responses.prefix)),
         spaces: spaces::parts(region, request),
         unused_space_sections: spaces::unused_sections(region, request),

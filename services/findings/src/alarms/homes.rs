@@ -186,7 +186,7 @@ fn of_copies(tables: &[TableBody], members: usize) -> Option<Finding> {
     })
 }
 
-fn names(tables: &[&TableBody]) -> String {
+pub(super) fn names(tables: &[&TableBody]) -> String {
     let names: Vec<_> = tables.iter().map(|table| table.name.as_str()).collect();
     format::abridge(&names)
 }

@@ -16,7 +16,7 @@ use crate::remedy::{Remedy, RemedyAction};
 use crate::status::{ClusterStatus, RegionReport};
 
 /// The lag from which a link raises an alarm. Shorter ones pass by themselves.
-const LAG_REPORTED_MS: u64 = 10_000;
+pub(super) const LAG_REPORTED_MS: u64 = 10_000;
 
 pub(super) fn alarms(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding> {
     let mut alarms = Vec::from_iter(of_isolation(status));

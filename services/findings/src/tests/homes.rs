@@ -148,3 +148,17 @@ fn a_table_away_from_a_fit_declared_home_gets_a_notice_with_both_remedies() {
         assert!(notices(cluster, "c").is_empty());
     }
 }
+
+#[test]
+fn a_lost_home_is_said_to_move_by_itself_only_with_three_voters() {
+    let outlook = |voters: &[&str]| {
+        let mut cluster = without(&["a", "b"], &["b"]);
+        cluster["regions"][0]["members"]["agreement"]["voters"] = json!(voters);
+        let strategy = json!({"mode": "leader_follower", "home": "b", "acks": "sync", "failover_after_ms": 1500});
+        findings(cluster, &[super::table_with("t", &strategy)]).remove(0).effects.remove(0).text
+    };
+    assert!(
+        outlook(&["a"]).ends_with("It does not move by itself, because that needs three voters.")
+    );
+    assert!(outlook(&["a", "b", "w"]).ends_with("It moves by itself if enough regions are left."));
+}
