@@ -1,6 +1,7 @@
 //! `tombolo failover --back` makes a planned move of each table that is away from its declared home.
 //!
 //! A table or a space that fails does not stop the others. The command prints a line for each, and can be repeated.
+//! After a call that the asked region has left unanswered, it makes no other, because each could wait for minutes.
 
 use std::collections::BTreeMap;
 
@@ -38,18 +39,34 @@ struct SpaceMoves {
     is_dry_run: bool,
     /// One call moves a whole group.
     by_group: BTreeMap<String, MoveOutcome>,
-    /// The refusals for a missing region, by acting and declared home. Each takes seconds, so none is repeated.
+    /// The failures for a missing or lagging region, by acting and declared home. Each takes seconds, so none is repeated.
     by_homes: BTreeMap<[String; 2], MoveOutcome>,
+    /// The outcome of all further moves, once a call got no answer.
+    unanswered: Option<MoveOutcome>,
+}
+
+impl MoveOutcome {
+    /// Returns the outcome of the calls that are left out after `failure`, if that says that no answer came.
+    fn after(failure: &CliError) -> Option<Self> {
+        let CliError::Unanswered { url, .. } = failure else { return None };
+        let cause = format!("not tried, because {url} has stopped answering");
+        Some(Self::Failed { cause, code: failure.code() })
+    }
 }
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(), CliError> {
     let mut codes = Vec::new();
+    let mut unanswered = None;
     for space in spaces(cx)? {
+        if let Some(MoveOutcome::Failed { cause, .. }) = &unanswered {
+            print_unlisted(cx, space, cause)?;
+            continue;
+        }
         let tables = match homed_tables(cx, space) {
             Ok(tables) => select(tables, arguments.table.as_deref()),
             Err(failure) => {
-                let line = json!({"result": "failed", "error": failure.to_string()});
-                print(cx, space, line, &format!("cannot list the tables: {failure}"))?;
+                print_unlisted(cx, space, &failure.to_string())?;
+                unanswered = MoveOutcome::after(&failure);
                 codes.push(failure.code());
                 continue;
             }
@@ -59,6 +76,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(
             is_dry_run: arguments.dry_run,
             by_group: BTreeMap::new(),
             by_homes: BTreeMap::new(),
+            unanswered: None,
         };
         for table in &tables {
             let outcome = moves.move_back(cx, table);
@@ -66,6 +84,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(
             print(cx, space, line, &text)?;
             codes.push(if let MoveOutcome::Failed { code, .. } = outcome { code } else { 0 });
         }
+        unanswered = moves.unanswered;
     }
     match (codes.into_iter().max(), &arguments.table) {
         (Some(code @ 1..), _) => Err(CliError::NotMovedBack { code }),
@@ -129,7 +148,7 @@ impl SpaceMoves {
         }
         let homes = [table.home.clone(), table.declared.clone()];
         let of_group = table.group.as_ref().and_then(|group| self.by_group.get(group));
-        if let Some(known) = of_group.or(self.by_homes.get(&homes)) {
+        if let Some(known) = of_group.or(self.by_homes.get(&homes)).or(self.unanswered.as_ref()) {
             return known.clone();
         }
         let outcome = match self.send(cx, table) {
@@ -141,10 +160,15 @@ impl SpaceMoves {
             Err(failure) => {
                 let failed =
                     MoveOutcome::Failed { cause: failure.to_string(), code: failure.code() };
-                if matches!(&failure, CliError::Refused(it) if it.code() == Some("home_unavailable"))
-                {
+                let code = if let CliError::Refused(it) = &failure { it.code() } else { None };
+                if code == Some("home_unavailable") {
                     self.by_homes.insert(homes, failed.clone());
+                } else if code == Some("definition_pending") {
+                    let cause = format!("not tried, because the move of {} timed out", table.name);
+                    self.by_homes
+                        .insert(homes, MoveOutcome::Failed { cause, code: failure.code() });
                 }
+                self.unanswered = MoveOutcome::after(&failure);
                 failed
             }
         };
@@ -177,6 +201,15 @@ fn describe(table: &HomedTable, outcome: &MoveOutcome) -> (Value, String) {
     };
     line["result"] = result.into();
     (line, text)
+}
+
+fn print_unlisted(
+    cx: &mut CommandContext<'_>,
+    space: SpaceName,
+    cause: &str,
+) -> Result<(), CliError> {
+    let line = json!({"result": "failed", "error": cause});
+    print(cx, space, line, &format!("cannot list the tables: {cause}"))
 }
 
 fn print(
