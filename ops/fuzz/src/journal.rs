@@ -7,10 +7,11 @@ use std::sync::Arc;
 
 use tombolo_protocol::{
     JoinedItem, JournalFrame, JournalRecord, Protocols, TokenFile, change_dot, change_stamp,
-    decode_catalog, decode_change, decode_exceptions, decode_item_diff, decode_joined_item,
-    decode_ledger_record, decode_position, decode_row, decode_void_write, decode_voter_record,
-    encode_catalog, encode_exceptions, encode_item_diff, encode_joined_item, encode_ledger_record,
-    encode_position, encode_row, encode_void_write, encode_voter_record, row_is_contested,
+    decode_catalog, decode_change, decode_committed, decode_exceptions, decode_item_diff,
+    decode_joined_item, decode_ledger_record, decode_position, decode_row, decode_void_write,
+    decode_voter_record, encode_catalog, encode_committed, encode_exceptions, encode_item_diff,
+    encode_joined_item, encode_ledger_record, encode_position, encode_row, encode_void_write,
+    encode_voter_record, row_is_contested,
 };
 use tombolo_simulation::disk::SimulatedDisk;
 use tombolo_storage::backup::archive::{PieceName, PieceReader};
@@ -100,6 +101,10 @@ fn stored(bytes: &[u8]) {
     }
     match decode_void_write(bytes) {
         Ok(void) => check_round_trip(&void, encode_void_write, |bytes| decode_void_write(bytes)),
+        Err(error) => check_error(&error),
+    }
+    match decode_committed(bytes) {
+        Ok(kept) => check_round_trip(&kept, encode_committed, |bytes| decode_committed(bytes)),
         Err(error) => check_error(&error),
     }
     match decode_catalog(bytes) {

@@ -56,6 +56,9 @@ pub enum SubmitError {
          use another region"
     )]
     Empty,
+    /// A failover has voided writes that the region had committed. Nothing was done.
+    #[error("this region serves no data: {}; use another region", Impairment::Voided)]
+    Voided,
     /// The region was removed from its cluster. Nothing was done.
     #[error("this region was removed from the cluster; use another region")]
     NotAMember,

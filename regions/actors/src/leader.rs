@@ -244,6 +244,12 @@ impl LeaderActor {
         self.commit_error().or_else(write_stop)
     }
 
+    /// Works like [`Self::admission_error`], for the records of starts and losses.
+    fn record_error(&self) -> Option<SubmitError> {
+        let record_stop = || self.journal.health.record_stop().map(SubmitError::WritesStopped);
+        self.commit_error().or_else(record_stop)
+    }
+
     /// Works like [`Self::admission_error`], for work that goes on while only the region's own writes are stopped.
     fn commit_error(&self) -> Option<SubmitError> {
         if let Err(cause) = self.journal.health.check_lease() {

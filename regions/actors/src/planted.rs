@@ -69,11 +69,13 @@ pub enum Bug {
     GivenUpVersionAccepted,
     /// Every region that answers counts as keeping up, so a table moves behind a backlog.
     LagIgnored,
+    /// A region goes on serving after a cut has voided writes that it had committed.
+    LowCutIgnored,
 }
 
 impl Bug {
     /// All bugs.
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 22] = [
         Self::AcknowledgedEarly,
         Self::TieToTheLatecomer,
         Self::IncarnationReused,
@@ -95,6 +97,7 @@ impl Bug {
         Self::StallIgnored,
         Self::GivenUpVersionAccepted,
         Self::LagIgnored,
+        Self::LowCutIgnored,
     ];
 
     /// Its name on the page of findings.
@@ -121,6 +124,7 @@ impl Bug {
             Self::StallIgnored => "stall ignored",
             Self::GivenUpVersionAccepted => "given-up version accepted",
             Self::LagIgnored => "lag ignored",
+            Self::LowCutIgnored => "cut below a commit ignored",
         }
     }
 }
@@ -183,6 +187,10 @@ pub(crate) fn forget_given_up(
         leader.replace_catalog(before);
     }
     Ok(())
+}
+
+pub(crate) fn ignores_low_cuts() -> bool {
+    is_planted(Bug::LowCutIgnored)
 }
 
 pub(crate) fn alter_still_runs(still_runs: bool) -> bool {

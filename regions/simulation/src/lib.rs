@@ -44,6 +44,9 @@ mod lagging_homes;
 mod log_lines;
 #[cfg(test)]
 mod lost_donors;
+#[cfg(test)]
+#[cfg(feature = "planted-bugs")]
+mod low_cuts;
 mod machine;
 mod mutant;
 mod network;

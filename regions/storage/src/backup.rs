@@ -26,6 +26,7 @@ use std::io;
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_replication::Digester;
 use tombolo_replication::state_transfer::RecordPosition;
+use tombolo_replication::tentative::CommittedWrites;
 
 pub use self::last_backups::LastBackups;
 pub use self::lineage::Lineage;
@@ -128,7 +129,7 @@ fn write(
     let state = StateDatabase::open(disk, OpenMode::Create, (CACHE_BYTES, false))?
         .with_collections(collections);
     let mut digester = Digester::default();
-    copy_items(view, &state, &mut digester, &check_cancelled)?;
+    let committed = copy_items(view, &state, &mut digester, &check_cancelled)?;
     copy_requests(view, &state, &check_cancelled)?;
     copy_void_writes(view, &state, &check_cancelled)?;
     state.finish_load(&StateCheckpoint {
@@ -136,6 +137,7 @@ fn write(
         catalog: (**view.catalog()).clone(),
         exceptions: view.exceptions().clone(),
         joined: VersionVector::new(),
+        committed,
         replay_from: None,
     })?;
     // Closing writes to the file, so close it before hashing it.
@@ -158,13 +160,15 @@ fn write(
     Ok(manifest)
 }
 
-/// Copies all items, visiting tables in digest order.
+/// Copies all items, visiting tables in digest order. Returns their committed writes.
 fn copy_items(
     view: &View,
     state: &StateDatabase,
     digester: &mut Digester,
     check_cancelled: &dyn Fn() -> Result<(), BackupWriteError>,
-) -> Result<(), BackupWriteError> {
+) -> Result<CommittedWrites, BackupWriteError> {
+    let voided_after_ms = view.voided_after_ms();
+    let mut committed = CommittedWrites { voided_after_ms, ..CommittedWrites::default() };
     let mut tables: Vec<_> = view.catalog().iter().collect();
     tables.sort_unstable_by_key(|definition| definition.id);
     let mut rows = Vec::<BulkRow>::new();
@@ -175,6 +179,7 @@ fn copy_items(
         for entry in view.uncollected(&table)? {
             let (key, item) = entry?;
             digester.add(&key, &item);
+            committed.record(view.catalog(), table, &item);
             bytes += key.len() + weight(&item);
             let has_tombstones = collects && item.may_have_tombstones();
             rows.push((key, item, has_tombstones));
@@ -186,7 +191,8 @@ fn copy_items(
             }
         }
     }
-    Ok(state.add_rows(&rows, view.catalog().gate())?)
+    state.add_rows(&rows, view.catalog().gate())?;
+    Ok(committed)
 }
 
 fn copy_requests(

@@ -31,6 +31,7 @@ use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::{JournalFrameBuilder, RegionPosition};
 use tombolo_replication::idempotency::{IdempotencyKeyHash, LedgerLimits};
+use tombolo_replication::tentative::CommittedWrites;
 use tombolo_replication::{Catalog, Exceptions, ItemKey, Key, TableId};
 
 pub use self::changed_items::ChangedItems;
@@ -155,6 +156,7 @@ pub struct Overlay {
     indexes: Indexes,
     stale: StaleHints,
     tentative: TentativeItems,
+    committed: CommittedWrites,
     /// The memory of the largest state that was staged under `catalog`.
     largest_item_bytes: usize,
     /// True if such a state has asked for an early collection.
@@ -190,6 +192,7 @@ impl Overlay {
             position: Arc::new(position.clone()),
             catalog: Arc::new(recovered.catalog),
             exceptions: recovered.exceptions,
+            voided_after_ms: recovered.committed.voided_after_ms,
             journal_end: durable_end,
         };
         Self {
@@ -204,6 +207,7 @@ impl Overlay {
             has_work: Sweeps::default().has_work(&*snapshot, &view.catalog)
                 || snapshot.has_garbage(),
             tentative: TentativeItems::default(),
+            committed: recovered.committed,
             largest_item_bytes: 0,
             needs_collection: false,
             staged_void: 0,
@@ -409,6 +413,7 @@ impl Overlay {
             position: Arc::clone(&group.position),
             catalog: Arc::clone(&group.catalog),
             exceptions: Arc::clone(&group.exceptions),
+            voided_after_ms: self.committed.voided_after_ms,
             journal_end: end,
         };
         let replaced = self.view.swap(Arc::new(next));
@@ -421,6 +426,7 @@ impl Overlay {
                 catalog: (*group.catalog).clone(),
                 exceptions: Arc::clone(&group.exceptions),
                 joined: core::mem::take(&mut sealed.joined),
+                committed: core::mem::take(&mut sealed.committed),
                 replay_from: Some(end),
             });
         }

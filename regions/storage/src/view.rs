@@ -61,6 +61,7 @@ pub struct View {
     pub(crate) vector: Arc<VersionVector>,
     pub(crate) catalog: Arc<Catalog>,
     pub(crate) exceptions: Arc<Exceptions>,
+    pub(crate) voided_after_ms: Option<u64>,
     /// The journal position after the last group that it shows.
     pub(crate) journal_end: JournalPosition,
 }
@@ -79,6 +80,12 @@ impl View {
     /// Returns the quarantined changes, which the vector covers although they were not applied.
     pub fn exceptions(&self) -> &Arc<Exceptions> {
         &self.exceptions
+    }
+
+    /// Returns a time before the cut that has [voided](tombolo_replication::tentative::CommittedWrites) committed writes
+    /// of this region, if one has. The rows then differ from those of other regions, and must not be served.
+    pub fn voided_after_ms(&self) -> Option<u64> {
+        self.voided_after_ms
     }
 
     /// Returns true if the change `dot` is applied in this view.

@@ -90,11 +90,12 @@ pub struct LossBody {
     /// The region whose writes may be lost.
     pub region: String,
     /// It came back `empty`, `restored`, `outdated` or `recovered`, its database was `rolled_back`, or it was `removed` as lost.
+    /// With `voided`, a failover discarded writes that it had committed.
     /// With `partial`, a region has copied a part of some of its changes, and the rest is lost.
     pub cause: String,
     /// The time at which that was noticed.
     pub at: String,
-    /// Its last known changes: the highest sequence, per replica. Only later ones can be lost. It is empty for `partial`.
+    /// Its last known changes: the highest sequence, per replica. Only later ones can be lost. It is empty for those two.
     pub last: BTreeMap<String, u64>,
 }
 
@@ -147,6 +148,12 @@ impl fmt::Display for LossBody {
             "recovered" => "came back from `tombolo recover-fork`",
             "rolled_back" => "found its database rolled back",
             "removed" => "was removed as lost",
+            "voided" => {
+                return write!(
+                    f,
+                    "{region} found at {at} that a failover discarded writes which it had committed"
+                );
+            }
             _ => "lost data",
         };
         write!(f, "{region} {event} at {at}, so writes that only it held may be lost")

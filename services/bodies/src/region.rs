@@ -81,8 +81,8 @@ pub struct RegionBody {
     /// True until it has applied all writes that `tombolo recover-fork` has saved. It is absent otherwise.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub recovery_pending: bool,
-    /// Why it cannot be a home region: `disk_full`, `disk_stalled`, `out_of_descriptors`, `stopping`, `writes_refused` or
-    /// `too_many_incarnations`.
+    /// Why it cannot be a home region: `disk_full`, `disk_stalled`, `out_of_descriptors`, `stopping`, `writes_refused`,
+    /// `too_many_incarnations` or `voided`.
     #[cfg_attr(feature = "openapi", schema(required))]
     pub impairment: Option<String>,
     #[serde(default)]

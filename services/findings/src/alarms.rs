@@ -14,6 +14,7 @@ pub(crate) mod regions;
 pub(crate) mod security;
 mod stalled_tables;
 mod tables;
+mod voided;
 
 use tombolo_bodies::tables::TableBody;
 

@@ -15,6 +15,7 @@ mod borrow;
 mod catalog;
 mod change;
 mod claim_term;
+mod committed;
 mod conflict_cursor;
 mod cursor;
 mod deadline;
@@ -71,6 +72,7 @@ pub use catalog::{decode_catalog, encode_catalog};
 pub use change::{
     ChangeDecoder, EncodedItems, change_dot, change_stamp, decode_change, seal, seal_with,
 };
+pub use committed::{decode_committed, encode_committed};
 pub use conflict_cursor::{ConflictCursor, decode_conflict_cursor, encode_conflict_cursor};
 pub use cursor::{ScanCursor, ScanOrder, decode_cursor, encode_cursor};
 pub use definition::encode_definition;

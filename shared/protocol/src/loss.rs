@@ -23,6 +23,7 @@ pub(crate) fn encode_loss(Loss { at_ms, region, cause }: Loss) -> LossV1 {
         LossCause::RolledBack => 4,
         LossCause::Removed => 5,
         LossCause::Recovered => 6,
+        LossCause::Voided => 7,
         LossCause::Partial => 8,
     };
     (at_ms, region, cause)
@@ -36,6 +37,7 @@ pub(crate) fn decode_loss((at_ms, region, cause): LossV1) -> Result<Loss, Decode
         4 => LossCause::RolledBack,
         5 => LossCause::Removed,
         6 => LossCause::Recovered,
+        7 => LossCause::Voided,
         8 => LossCause::Partial,
         _ => return Err(DecodeError::Malformed { what: WHAT }),
     };

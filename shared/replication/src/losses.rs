@@ -16,6 +16,7 @@ use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 
 pub use self::unrecorded::{StartFindings, Suspicion, UnrecordedLosses};
 use crate::Catalog;
+use crate::tentative::CommittedWrites;
 
 /// The kind of event that may have lost writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -33,6 +34,8 @@ pub enum LossCause {
     Removed,
     /// A member came back with a directory that `tombolo recover-fork` has made.
     Recovered,
+    /// A failover has voided writes that a member had committed. No stream has lost a change.
+    Voided,
     /// A region has copied a part of some changes, and their last holder was lost. A transaction may be incomplete.
     Partial,
 }
@@ -55,7 +58,8 @@ pub struct LossRecord {
     pub loss: Loss,
     /// The change that records it.
     pub dot: Dot,
-    /// The last changes of the region that the record's author had. Only later ones can be lost.
+    /// The last changes of the region that the record's author had. Only later ones can be lost. It is empty for
+    /// [`LossCause::Voided`].
     pub last: VersionVector,
 }
 
@@ -76,13 +80,18 @@ impl LossCause {
             Self::RolledBack => "rolled_back",
             Self::Removed => "removed",
             Self::Recovered => "recovered",
+            Self::Voided => "voided",
             Self::Partial => "partial",
         }
     }
 
     /// Returns the first protocol that reads a record with this cause.
     pub fn protocol_min(self) -> u8 {
-        if self == Self::Partial { 7 } else { Loss::PROTOCOL_MIN }
+        match self {
+            Self::Voided => CommittedWrites::PROTOCOL_MIN,
+            Self::Partial => 7,
+            _ => Loss::PROTOCOL_MIN,
+        }
     }
 }
 
@@ -95,10 +104,10 @@ impl Loss {
     /// The time in which several regions may note one removal.
     const SAME_REMOVAL_MS: u64 = 60_000;
 
-    /// Returns true if the event has ended a directory or the membership of `region`. A partial copy has not: the region
-    /// may run intact, long after it lost those changes.
+    /// Returns true if the event has ended a directory or the membership of `region`. A voided region has lost no change.
+    /// After a partial copy, the region may run intact, long after it lost those changes.
     pub fn has_ended(self, region: RegionId) -> bool {
-        self.region == region && self.cause != LossCause::Partial
+        self.region == region && !matches!(self.cause, LossCause::Voided | LossCause::Partial)
     }
 
     /// Returns false if this is the removal of a region that `catalog` still has as a member.
@@ -121,7 +130,7 @@ impl LossRecord {
         Self { loss, dot, last: earlier.collect() }
     }
 
-    /// Returns true unless `replica` belongs to another region, or the `applied` changes show that it began after the loss.
+    /// Returns true if the loss may have taken changes of `replica`. The `applied` changes may show that it began later.
     fn may_have_hit(&self, replica: ReplicaId, applied: &VersionVector) -> bool {
         let is_later = self.last.get(&replica) == 0 && applied.get(&replica) > 0;
         self.loss.has_ended(replica.region) && !is_later
@@ -155,6 +164,13 @@ impl LossRecords {
                 && other.at_ms.abs_diff(loss.at_ms) <= Loss::SAME_REMOVAL_MS
         };
         self.records.iter().any(|record| record.loss == loss || is_same_removal(record.loss))
+    }
+
+    /// Returns true if `region` has recorded that it is voided, later than `after_ms`.
+    pub fn has_voided(&self, region: RegionId, after_ms: u64) -> bool {
+        self.records.iter().any(|LossRecord { loss, .. }| {
+            loss.cause == LossCause::Voided && loss.region == region && loss.at_ms > after_ms
+        })
     }
 
     /// Adds a record. The result does not depend on the order of additions.
@@ -269,6 +285,21 @@ mod tests {
         assert!(!unrecorded.has_loss_of(region("a")));
         unrecorded.excuse(region("a"));
         assert_eq!(unrecorded.losses, [loss]);
+    }
+
+    #[test]
+    fn voided_writes_hit_no_stream_and_end_no_incarnation() {
+        let [earlier, author] = [1, 2].map(|nth| replica_id("a", nth));
+        let applied: VersionVector = [(earlier, 5), (author, 1)].into_iter().collect();
+        let loss = Loss { at_ms: 7, region: region("a"), cause: LossCause::Voided };
+        let mut records = LossRecords::default();
+        records.add(LossRecord::new(loss, Dot::new(author, 1), &applied));
+        assert_eq!(records.latest_of(replica_id("a", 3), &applied), None);
+        assert_eq!(records.ended_before(&applied), BTreeSet::new());
+
+        let asked = [("a", 6), ("a", 7), ("b", 6)];
+        let is_recorded = asked.map(|(name, after_ms)| records.has_voided(region(name), after_ms));
+        assert_eq!(is_recorded, [true, false, false]);
     }
 
     #[test]

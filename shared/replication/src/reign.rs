@@ -88,7 +88,7 @@ pub struct ReignEnd {
     pub accepted: u64,
     /// The change that fenced the holder, if the holder did not respond. Only then can writes be stranded.
     pub fenced_by: Option<Dot>,
-    /// Set if the stranded writes are void, because none of them can have been acknowledged.
+    /// Set if the stranded writes are void. None of them was acknowledged, unless a region was put back to a snapshot.
     pub cut: Option<Cut>,
 }
 
@@ -111,6 +111,11 @@ impl Reign {
     /// Returns true if `replica` is the serving home.
     pub fn is_held_by(&self, replica: ReplicaId) -> bool {
         self.takeover.is_none() && self.holder.is_some_and(|holder| holder.replica == replica)
+    }
+
+    /// Returns true if the reign of `epoch` is over, and its cut is known if it has one.
+    pub fn has_ended(&self, epoch: u32) -> bool {
+        epoch < self.holder.map_or(self.epoch, |holder| holder.epoch)
     }
 
     /// Returns true if a planned takeover waits for `replica`. That replica has every write, so it can take

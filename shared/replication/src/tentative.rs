@@ -12,12 +12,15 @@
 //!
 //! The terms come from "Managing Update Conflicts in Bayou" (Terry et al., 1995).
 
+mod committed;
+
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_datatypes::{Delta, Horizon, ItemState, TentativeWrite, UndoLog, WriteId};
 use tombolo_resolvers::Resolver;
 
+pub use self::committed::CommittedWrites;
 use crate::{Catalog, ItemKey, TableDefinition};
 
 /// The mark of a tentative change.
@@ -120,7 +123,7 @@ impl Catalog {
             Fate::Void
         } else if epoch <= reign.forgotten {
             Fate::Forgotten
-        } else if epoch < reign.holder.map_or(reign.epoch, |holder| holder.epoch) {
+        } else if reign.has_ended(epoch) {
             Fate::Committed
         } else if epoch == reign.epoch && self.horizon().contains(&dot) {
             // Every member had it before any takeover began.

@@ -81,6 +81,7 @@ pub(crate) fn actors(
         agreement: &AgreementHandle::new(&settings, voter, &links, &disk)?.0,
         health: &Arc::new(RegionHealth::new(
             &disk_space,
+            &views,
             None,
             settings.replication.silence_max,
             Refusals::new(disk.clone(), None),

@@ -80,6 +80,42 @@ impl LossRecorder {
         }
     }
 
+    /// Waits until a failover has voided writes that the region had committed, and records that once.
+    ///
+    /// The state keeps that fact through a crash, so it does not enter the file of unrecorded losses.
+    pub(crate) async fn record_voided(self) {
+        let replicas = &self.replicas;
+        let mut catalogs = replicas.membership.watch_catalog();
+        let after_ms = loop {
+            catalogs.mark_seen();
+            if let Some(after_ms) = replicas.views.load().voided_after_ms() {
+                break after_ms;
+            }
+            if catalogs.changed().await.is_err() {
+                return;
+            }
+        };
+        tracing::error!(
+            "a failover discarded writes that this region cannot undo, so it serves no data; \
+             `tombolo doctor` shows how to replace its data directory"
+        );
+        let region = replicas.own.region;
+        let loss = Loss { at_ms: wall_ms().max(after_ms + 1), region, cause: LossCause::Voided };
+        while !replicas.views.load().catalog().losses().has_voided(region, after_ms) {
+            if self.may_record(loss.cause.protocol_min()) && self.catch_up_with_a_peer().await {
+                let Err(error) = self.record(loss).await else { return };
+                tracing::debug!(%error, "cannot record the discarded writes; retrying");
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    fn may_record(&self, protocol_min: u8) -> bool {
+        self.replicas.membership.gate().allows(protocol_min)
+            && !self.replicas.transfer.is_running()
+            && !self.order.membership_status.has_stopped_writes()
+    }
+
     fn is_done(&self) -> bool {
         !self.is_unstored && self.replicas.losses.unrecorded().is_empty()
     }
@@ -88,10 +124,7 @@ impl LossRecorder {
         self.notice(caught_up);
         self.store().await;
         self.begin_amnesia_if_outdated().await;
-        let is_due = !self.due().is_empty()
-            && self.replicas.membership.gate().allows(Loss::PROTOCOL_MIN)
-            && !self.replicas.transfer.is_running()
-            && !self.order.membership_status.has_stopped_writes();
+        let is_due = !self.due().is_empty() && self.may_record(Loss::PROTOCOL_MIN);
         if !is_due || caught_up == CaughtUp::Unknown && !self.catch_up_with_a_peer().await {
             return;
         }

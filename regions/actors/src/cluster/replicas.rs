@@ -10,10 +10,12 @@ mod followers;
 mod joining;
 mod probes;
 mod removals;
+mod restart;
 mod rivals;
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwap;
 use tokio::time::{Instant, timeout_at};
@@ -46,6 +48,8 @@ pub struct Replicas {
     pub(crate) losses: Arc<LossStatus>,
     pub(crate) published: watch::Receiver<u64>,
     pub(crate) amnesia: AtomicBool,
+    /// The peers that it [awaits](restart) since its start.
+    pub(crate) awaited: Mutex<BTreeSet<RegionId>>,
     /// The changes that the directory held at the start.
     pub(crate) started_with: Arc<VersionVector>,
     /// The last time that a region with amnesia was copying a peer's state, in monotonic ms.

@@ -75,7 +75,7 @@ impl SubmitError {
             Self::Overloaded => ErrorCode::Overloaded,
             Self::Share(_) => ErrorCode::RateLimited,
             Self::StorageFull => ErrorCode::StorageFull,
-            Self::WritesStopped(_) => ErrorCode::NotReady,
+            Self::WritesStopped(_) | Self::Voided => ErrorCode::NotReady,
             Self::Database(_) | Self::NotNoted { .. } => ErrorCode::StorageUnavailable,
             Self::ClockAhead => ErrorCode::ClockAhead,
             Self::Starting => ErrorCode::Starting,

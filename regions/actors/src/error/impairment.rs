@@ -23,6 +23,9 @@ pub enum Impairment {
         "it has restarted too often during an outage, and needs the absent member back or removed"
     )]
     TooManyIncarnations,
+    /// A failover has voided writes that it had committed. It serves no reads either.
+    #[error("it cannot undo writes that a failover discarded, and needs an empty data directory")]
+    Voided,
 }
 
 impl Impairment {
@@ -35,6 +38,7 @@ impl Impairment {
             Self::Stopping => "stopping",
             Self::WritesRefused => "writes_refused",
             Self::TooManyIncarnations => "too_many_incarnations",
+            Self::Voided => "voided",
         }
     }
 
@@ -46,6 +50,7 @@ impl Impairment {
             Self::Stopping,
             Self::WritesRefused,
             Self::TooManyIncarnations,
+            Self::Voided,
         ];
         all.into_iter().find(|impairment| impairment.name() == name)
     }

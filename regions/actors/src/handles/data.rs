@@ -191,7 +191,7 @@ impl<'a> Data<'a> {
         self.0.observer_slot.set(observer);
     }
 
-    /// Returns the current view, unless it may be incomplete because the region catches up.
+    /// Returns the current view, unless it may be incomplete because the region catches up, or the region is voided.
     pub fn complete_view(self) -> Result<Arc<View>, RequestError> {
         // The wait of an empty region may end, and a state transfer may begin, while the view is loaded.
         self.0.health().check_data()?;

@@ -62,6 +62,13 @@ impl<'a> Health<'a> {
         self.awaits_data() || self.is_copying()
     }
 
+    /// Returns true if a failover has voided writes that the region had committed. It then serves no data, until it
+    /// starts on an empty directory.
+    #[inline]
+    pub fn is_voided(self) -> bool {
+        self.0.replicas.health.is_voided()
+    }
+
     /// Returns true until the region has applied all writes that `tombolo recover-fork` has saved.
     pub fn is_recovery_pending(self) -> bool {
         self.0.transfer.is_recovery_pending()
@@ -124,16 +131,22 @@ impl<'a> Health<'a> {
         if self.is_follower() { Err(RouteError::Stale) } else { Ok(()) }
     }
 
-    /// Refuses a request during a lapse of the lease, or while the region catches up.
+    /// Refuses a request during a lapse of the lease, and where [`Self::check_data`] does.
     #[inline]
     pub fn check_caught_up(self) -> Result<(), SubmitError> {
         self.0.replicas.health.check_lease()?;
         self.check_data()
     }
 
-    /// Refuses a request while the region catches up.
+    /// Refuses a request while the region catches up, or once it is voided.
     #[inline]
     pub fn check_data(self) -> Result<(), SubmitError> {
+        if self.is_voided() { Err(SubmitError::Voided) } else { self.check_complete() }
+    }
+
+    /// Refuses a request while the region catches up.
+    #[inline]
+    pub fn check_complete(self) -> Result<(), SubmitError> {
         if self.awaits_data() {
             Err(SubmitError::Empty)
         } else if self.is_copying() {

@@ -63,7 +63,7 @@ impl<'a> Maintenance<'a> {
         path: PathBuf,
         recorded_by: RecordedBy,
     ) -> Result<CompletedBackup, RegionBackupError> {
-        let (content, _) = self.backup_content()?;
+        let (content, _) = self.backup_content(recorded_by)?;
         self.0.backups.write(path, content, None, recorded_by).await
     }
 
@@ -74,26 +74,41 @@ impl<'a> Maintenance<'a> {
         path: PathBuf,
         on_begun: impl FnOnce(Arc<dyn Disk>, Archive) + Send + 'static,
     ) -> Result<CompletedBackup, RegionBackupError> {
-        let (content, point) = self.backup_content()?;
+        let (content, point) = self.backup_content(RecordedBy::Caller)?;
         let archive = ArchiveRequest { point, on_begun: Box::new(on_begun) };
         self.0.backups.write(path, content, Some(archive), RecordedBy::Caller).await
     }
 
     /// Backups and pieces share one clock. Otherwise a slow clock would date a backup before changes that it holds.
-    fn backup_content(self) -> Result<(BackupContent, ArchivePoint), RegionBackupError> {
-        let (view, point) = self.archive_point().ok_or(RegionBackupError::CatchingUp)?;
+    ///
+    /// A voided region takes only the backups that an operator asks for. Scheduled ones would displace better ones.
+    fn backup_content(
+        self,
+        recorded_by: RecordedBy,
+    ) -> Result<(BackupContent, ArchivePoint), RegionBackupError> {
+        let (view, point) = self.backup_point().ok_or(RegionBackupError::CatchingUp)?;
+        if matches!(recorded_by, RecordedBy::Caller) && self.0.health().is_voided() {
+            return Err(RegionBackupError::Voided);
+        }
         let residency = self.residency_in(&view);
         let tokens = self.0.tokens.file();
         Ok((BackupContent { view, taken_at_ms: point.time_ms(), tokens, residency }, point))
     }
 
     /// Returns the current view, and the point at which an archive can begin or a piece can end. Returns `None` while
-    /// the region may lack a part of its data.
+    /// the region may lack a part of its data, and once it is voided.
     pub fn archive_point(self) -> Option<(Arc<View>, ArchivePoint)> {
+        self.backup_point().filter(|_| !self.0.health().is_voided())
+    }
+
+    fn backup_point(self) -> Option<(Arc<View>, ArchivePoint)> {
         let data = self.0.data();
         // The links also count the changes of any newer view, so they are asked before the view is loaded.
         let heard = self.0.peers().heard_until_ms(&data.view(), data.clock_ms());
-        let view = data.complete_view().ok()?;
+        // The wait of an empty region may end, and a state transfer may begin, while the view is loaded.
+        self.0.health().check_complete().ok()?;
+        let view = data.view();
+        self.0.health().check_complete().ok()?;
         let point = ArchivePoint::new(&view, self.0.replica(), data.clock_ms(), heard);
         Some((view, point))
     }

@@ -21,7 +21,7 @@ impl Handler<RecordLoss> for LeaderActor {
 
     fn handle(&mut self, RecordLoss { loss, reply }: RecordLoss, ctx: &mut Self::Context) {
         self.record_start(ctx);
-        if let Some(error) = self.admission_error() {
+        if let Some(error) = self.record_error() {
             return send_reply(reply, Err(error));
         }
         if self.has_unstaged_change() {

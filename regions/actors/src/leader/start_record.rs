@@ -26,7 +26,7 @@ impl LeaderActor {
     /// Adds the record to the open group if it is due.
     pub(super) fn stage_start_record(&mut self) -> Result<(), StorageError> {
         if !self.machine.owes_start_record()
-            || !matches!(self.admission_error(), None | Some(SubmitError::Overloaded))
+            || !matches!(self.record_error(), None | Some(SubmitError::Overloaded))
             || self.has_unstaged_change()
         {
             return Ok(());

@@ -23,6 +23,7 @@ use tombolo_storage::{
     Exhausted, StorageError, View, in_current_space, lower_thread_priority, token_file, with_causes,
 };
 
+use crate::error::Impairment;
 use crate::host::clock::{instant, wall_ms};
 use crate::status::archive_status::ArchiveStatus;
 
@@ -57,6 +58,9 @@ pub enum RegionBackupError {
     /// The region may lack a part of its data.
     #[error("the region is catching up with its peers; retry later or use another region")]
     CatchingUp,
+    /// A failover has voided writes that the region had committed, so it takes no scheduled backup.
+    #[error("the region takes no scheduled backups: {}", Impairment::Voided)]
+    Voided,
     /// The destination's disk is full.
     #[error("not enough disk space for the backup {:?}", path.display())]
     Full {

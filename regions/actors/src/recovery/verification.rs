@@ -23,6 +23,7 @@ use self::initiator::PeerComparison;
 pub(crate) use self::initiator::VerifyInitiator;
 pub(crate) use self::local_data::{LocalData, PageSize};
 pub(crate) use self::responder::VerifyResponder;
+use crate::error::SubmitError;
 use crate::host::clock::wall_ms;
 use crate::peers::connection::ITEM_BYTES_MAX;
 use crate::status::transfer_status::TransferStatus;
@@ -63,6 +64,9 @@ pub enum VerifyError {
     /// A state transfer is in progress.
     #[error("the region is copying a snapshot from a peer; retry later or use another region")]
     CatchingUp,
+    /// A failover has voided writes that the region had committed.
+    #[error("{}", SubmitError::Voided)]
+    Voided,
     /// The region is stopping.
     #[error("the region is stopping")]
     Stopping,

@@ -6,8 +6,9 @@ use core::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use core::time::Duration;
 use std::sync::Arc;
 
+use arc_swap::ArcSwap;
 use tombolo_storage::database::DatabaseError;
-use tombolo_storage::{DiskSpace, Exhausted, Lease};
+use tombolo_storage::{DiskSpace, Exhausted, Lease, View};
 
 use crate::error::Impairment;
 use crate::host::clock::{monotonic_ms, ms};
@@ -20,6 +21,7 @@ const IDLE: u64 = u64::MAX;
 #[derive(Debug)]
 pub(crate) struct RegionHealth {
     disk_space: Arc<DiskSpace>,
+    views: Arc<ArcSwap<View>>,
     /// The lease, if the storage is a database.
     pub(crate) lease: Option<Arc<Lease>>,
     stall_ms: u64,
@@ -34,6 +36,7 @@ pub(crate) struct RegionHealth {
 impl RegionHealth {
     pub(crate) fn new(
         disk_space: &Arc<DiskSpace>,
+        views: &Arc<ArcSwap<View>>,
         lease: Option<Arc<Lease>>,
         stall: Duration,
         refusals: Refusals,
@@ -43,6 +46,7 @@ impl RegionHealth {
         let stall_ms = ms(stall);
         Self {
             disk_space,
+            views: Arc::clone(views),
             stall_ms,
             lease,
             committing_since_ms: IDLE.into(),
@@ -89,6 +93,16 @@ impl RegionHealth {
         self.is_stalled() || self.disk_space.exhausted().is_some()
     }
 
+    /// Returns true if a failover has [voided](tombolo_replication::tentative::CommittedWrites) writes that the region
+    /// had committed. That never ends, so a check after a read covers the view of that read.
+    pub(crate) fn is_voided(&self) -> bool {
+        #[cfg(feature = "planted-bugs")]
+        if crate::planted::ignores_low_cuts() {
+            return false;
+        }
+        self.views.load().voided_after_ms().is_some()
+    }
+
     pub(crate) fn impairment(&self) -> Option<Impairment> {
         match self.disk_space.exhausted() {
             _ if self.is_stalled() => Some(Impairment::DiskStalled),
@@ -102,6 +116,11 @@ impl RegionHealth {
     /// Returns the reason why the region makes no changes although its storage works, if any. It still applies its
     /// peers' changes, votes and changes members, because the removal of a member may be the remedy.
     pub(crate) fn write_stop(&self) -> Option<Impairment> {
+        self.is_voided().then_some(Impairment::Voided).or_else(|| self.record_stop())
+    }
+
+    /// Works like [`Self::write_stop`], for the records of starts and losses. A voided region still writes those.
+    pub(crate) fn record_stop(&self) -> Option<Impairment> {
         if self.refusals.has_any() {
             return Some(Impairment::WritesRefused);
         }

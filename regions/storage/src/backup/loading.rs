@@ -8,6 +8,7 @@ use std::sync::Arc;
 use tombolo_protocol::encode_position;
 use tombolo_replication::Catalog;
 use tombolo_replication::idempotency::LedgerLimits;
+use tombolo_replication::tentative::CommittedWrites;
 
 use super::restoring::MARKER;
 use super::{BackupManifest, CHUNK_BYTES, RestoreError, is_half_restored};
@@ -41,7 +42,7 @@ pub fn load(
     clear_state(lease)?;
     let collections = CollectionCache::disabled(options.overlay.page_bytes);
     let state = RemoteState::open(lease, &Arc::default(), CHUNK_BYTES, &collections)?;
-    copy_state(&view, state, options.requests)?;
+    copy_state(&view, source.overlay.committed(), state, options.requests)?;
     // The check below loads the large items again, so free those of the source.
     drop((view, source));
     token_file::write(&records, &token_file::read(&**restored)?)?;
@@ -72,6 +73,7 @@ fn clear_state(lease: &Lease) -> Result<(), StorageError> {
 
 fn copy_state(
     view: &View,
+    committed: &CommittedWrites,
     mut state: RemoteState,
     limits: LedgerLimits,
 ) -> Result<(), StorageError> {
@@ -79,6 +81,7 @@ fn copy_state(
         position: (**view.position()).clone(),
         catalog: (**view.catalog()).clone(),
         exceptions: Arc::clone(view.exceptions()),
+        committed: committed.clone(),
         ..StateCheckpoint::default()
     };
     state.write_layer(&Layer::default(), &Catalog::default(), &after)?;

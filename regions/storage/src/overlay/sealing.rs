@@ -8,6 +8,7 @@ use std::sync::Arc;
 use tombolo_causality::VersionVector;
 use tombolo_replication::Catalog;
 use tombolo_replication::scheduler::Backlog;
+use tombolo_replication::tentative::CommittedWrites;
 
 use super::pins::ReleasedPins;
 use super::{Overlay, StaleHints};
@@ -40,6 +41,8 @@ pub(super) struct PendingLayer {
     pub(super) commit: u64,
     /// The combined context of the states joined by then.
     pub(super) joined: VersionVector,
+    /// The writes committed by then.
+    pub(super) committed: CommittedWrites,
     /// The checkpoint after this layer. Set once its last group is durable, then taken for the materializer.
     pub(super) after: Option<StateCheckpoint>,
 }
@@ -90,6 +93,7 @@ impl Overlay {
             position: Arc::clone(&view.position),
             catalog: Arc::clone(&view.catalog),
             exceptions: Arc::clone(&view.exceptions),
+            voided_after_ms: self.committed.voided_after_ms,
             journal_end: view.journal_end,
         };
         drop(view);
@@ -147,15 +151,17 @@ impl Overlay {
         let view = self.view.load_full();
         let commit = self.commit - 1;
         let joined = self.joined_ahead();
+        let committed = self.committed.clone();
         let after = (view.commit == commit).then(|| StateCheckpoint {
             position: (*view.position).clone(),
             catalog: (*view.catalog).clone(),
             exceptions: Arc::clone(&view.exceptions),
             joined: joined.clone(),
+            committed: committed.clone(),
             replay_from: Some(view.journal_end),
         });
         let layer = self.rotate_layer();
-        self.pending.push_back(PendingLayer { layer, commit, joined, after });
+        self.pending.push_back(PendingLayer { layer, commit, joined, committed, after });
     }
 
     /// Seals only between groups, so that each layer ends exactly at a journal position.

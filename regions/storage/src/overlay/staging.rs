@@ -136,6 +136,10 @@ impl Overlay {
         self.needs_collection |= state.needs_collection();
         self.changed.note(state.data_type(), item);
         self.stage_hints(key, &state);
+        // A change that is not tentative commits no write.
+        if change.is_none_or(|change| change.tentative.is_some()) {
+            self.committed.record(&self.catalog, item.table, &state);
+        }
         let is_pinned = self.may_need_pin(&state, weight.footprint) && self.needs_pin(&state);
         if is_pinned {
             self.pin(key, &state);

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tombolo_datatypes::{ItemState, WriteId};
-use tombolo_replication::tentative::{CommitPoint, Fate, VoidWrite, resolve};
+use tombolo_replication::tentative::{CommitPoint, CommittedWrites, Fate, VoidWrite, resolve};
 use tombolo_replication::{Catalog, ItemKey, Key, TableDefinition, TableId};
 
 use super::Overlay;
@@ -155,11 +155,30 @@ impl Overlay {
         self.follow_drops(catalog);
         self.follow_functions(catalog)?;
         self.catalog = Arc::clone(catalog);
+        self.check_cuts();
         self.largest_item_bytes = 0;
         self.needs_collection = false;
         self.tentative.0.retain(|id, index| index.bytes > 0 && catalog.by_id(id).is_some());
         let tables: Vec<_> = self.tentative.0.keys().filter_map(|id| catalog.by_id(id)).collect();
         tables.into_iter().try_for_each(|table| self.resolve_table(table, catalog.fates(table)))
+    }
+
+    /// Returns the committed writes that a cut could still void, including staged ones.
+    pub(crate) fn committed(&self) -> &CommittedWrites {
+        &self.committed
+    }
+
+    /// Adds the committed writes of the state that another node has written. Its journal does not show them all.
+    pub(crate) fn join_committed(&mut self, committed: &CommittedWrites) {
+        self.committed.join(committed);
+        self.check_cuts();
+    }
+
+    /// Requests a seal if a cut has just voided committed writes, so that the state tells the other nodes.
+    fn check_cuts(&mut self) {
+        let before = self.committed.voided_after_ms;
+        self.committed.follow(&self.catalog, self.position.stamp_floor.millis());
+        self.is_seal_requested |= self.committed.voided_after_ms != before;
     }
 
     fn resolve_table(

@@ -78,6 +78,8 @@ impl StateDatabase {
     }
 
     /// Clears the member list and the losses, which name members, and replaces the list of spaces, durably.
+    ///
+    /// Voided data serves again, because all regions of the new cluster begin with it.
     pub(crate) fn clear_members(
         &self,
         checkpoint: StateCheckpoint,
@@ -87,7 +89,8 @@ impl StateDatabase {
         let imported = checkpoint.position.streams.vector();
         let mut catalog = checkpoint.catalog.for_another_cluster(imported);
         catalog.record_spaces(spaces);
-        let without = StateCheckpoint { catalog, ..checkpoint };
+        let mut without = StateCheckpoint { catalog, ..checkpoint };
+        without.committed.voided_after_ms = None;
         let mut transaction = self.database.begin_write()?;
         transaction.set_quick_repair(true);
         write_meta(&transaction, &before, &without)?;

@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use tombolo_causality::VersionVector;
 use tombolo_protocol::{
-    RegionPosition, decode_catalog, decode_exceptions, decode_position, decode_version,
-    encode_catalog, encode_exceptions, encode_position, encode_version,
+    RegionPosition, decode_catalog, decode_committed, decode_exceptions, decode_position,
+    decode_version, encode_catalog, encode_committed, encode_exceptions, encode_position,
+    encode_version,
 };
+use tombolo_replication::tentative::CommittedWrites;
 use tombolo_replication::{Catalog, Exceptions};
 
 use crate::StorageError;
@@ -17,6 +19,7 @@ const REPLAY_FROM: &str = "replay_from";
 const CATALOG: &str = "catalog";
 const EXCEPTIONS: &str = "exceptions";
 const JOINED: &str = "joined";
+const COMMITTED: &str = "committed";
 
 /// A name with its new value, or without one if it is removed.
 type NamedValue = (&'static str, Option<Vec<u8>>);
@@ -29,6 +32,7 @@ pub(crate) struct StateCheckpoint {
     pub(crate) exceptions: Arc<Exceptions>,
     /// The combined context of joined states, if a state transfer has put it ahead of `position`.
     pub(crate) joined: VersionVector,
+    pub(crate) committed: CommittedWrites,
     /// The start of replay, or `None` if no layer was ever materialized.
     pub(crate) replay_from: Option<JournalPosition>,
 }
@@ -53,6 +57,9 @@ impl StateCheckpoint {
             let text = str::from_utf8(&bytes).unwrap_or_default();
             checkpoint.joined = decode_version(text).map_err(decode("joined"))?;
         }
+        if let Some(bytes) = value(COMMITTED)? {
+            checkpoint.committed = decode_committed(&bytes).map_err(decode("committed writes"))?;
+        }
         if let Some(bytes) = value(REPLAY_FROM)? {
             let (segment, offset) = postcard::from_bytes(&bytes).map_err(malformed)?;
             checkpoint.replay_from = Some(JournalPosition { segment, offset });
@@ -72,6 +79,8 @@ impl StateCheckpoint {
         }
         let joined = (!self.joined.is_empty()).then(|| encode_version(&self.joined)).transpose()?;
         values.push((JOINED, joined.map(String::into_bytes)));
+        let committed = Some(&self.committed).filter(|it| **it != CommittedWrites::default());
+        values.push((COMMITTED, committed.map(encode_committed).transpose()?));
         if let Some(JournalPosition { segment, offset }) = self.replay_from {
             values.push((
                 REPLAY_FROM,

@@ -212,8 +212,9 @@ impl Follower {
             core::cmp::Ordering::Equal => self.snapshot.set_pin(pin),
             core::cmp::Ordering::Greater => {
                 self.snapshot = Arc::new(self.snapshot.successor(pin, revision)?);
-                self.awaited =
-                    self.snapshot.checkpoint()?.replay_from.or(Some(self.reader.first()));
+                let checkpoint = self.snapshot.checkpoint()?;
+                self.replay.overlay.join_committed(&checkpoint.committed);
+                self.awaited = checkpoint.replay_from.or(Some(self.reader.first()));
             }
         }
         Ok(has_new_records)

@@ -78,9 +78,22 @@ struct JoinRule {
     scope: JoinScope,
     /// The local collection horizon, if the donor is behind it.
     local_horizon: Option<VersionVector>,
+    /// The changes that the peer had applied, at least.
+    peer_applied: VersionVector,
 }
 
 impl JoinRule {
+    /// Refuses a `state` that would bring a void write here for good.
+    fn check_cuts(
+        &self,
+        catalog: &Catalog,
+        item: &ItemKey,
+        state: &ItemState,
+    ) -> Result<(), StateJoinError> {
+        let is_voided = catalog.is_voided_row(&item.table, state, &self.peer_applied);
+        if is_voided { Err(StateJoinError::Voided) } else { Ok(()) }
+    }
+
     /// Returns the item's new state, or `None` if it is unchanged.
     fn join(
         &self,
@@ -89,7 +102,8 @@ impl JoinRule {
         ours: Option<&Arc<ItemState>>,
         mut theirs: Arc<ItemState>,
     ) -> Result<Option<Arc<ItemState>>, StateJoinError> {
-        let Self { authority, scope, local_horizon } = self;
+        self.check_cuts(leader.catalog(), item, &theirs)?;
+        let Self { authority, scope, local_horizon, .. } = self;
         let our_state = ours.map(Arc::as_ref);
         if *scope == JoinScope::Applied {
             return Ok(leader.join(item, our_state, &theirs, authority, *scope)?.map(Arc::new));
@@ -133,6 +147,7 @@ impl StateImporter<'_> {
             authority: authority.clone(),
             scope: JoinScope::Applied,
             local_horizon: None,
+            peer_applied: read_at.clone(),
         };
         let mut states = Vec::new();
         for (key, theirs) in items {
@@ -195,7 +210,9 @@ impl StateImporter<'_> {
                     quarantined: donor.quarantined.clone(),
                     horizon,
                 };
-                let rule = JoinRule { authority, scope: JoinScope::Ahead, local_horizon };
+                let peer_applied = donor.visible.clone();
+                let rule =
+                    JoinRule { authority, scope: JoinScope::Ahead, local_horizon, peer_applied };
                 return self.import_items(table, items, &rule);
             }
             PartContent::Requests(records) => {

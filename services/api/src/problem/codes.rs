@@ -172,6 +172,7 @@ fn verify_code(error: VerifyError) -> Code {
     match error {
         VerifyError::Running => Code::VerifyRunning,
         VerifyError::CatchingUp => Code::CatchingUp,
+        VerifyError::Voided => Code::NotReady,
         // No other error has any effect either.
         _ => Code::Stopping,
     }

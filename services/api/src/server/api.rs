@@ -285,7 +285,9 @@ impl Api {
             .await
     }
 
-    /// Refuses a request for data while the region catches up.
+    /// Refuses a request for data while the region catches up, or once it is voided.
+    ///
+    /// A voided region still shows its catalog, which the doctor needs, and takes a backup.
     ///
     /// An empty region still takes the calls that ask the members themselves, such as a new cluster's first definition.
     /// They wait for the members, and name the absent ones.
@@ -298,7 +300,11 @@ impl Api {
         if asks_members && !health.is_copying() {
             return Ok(());
         }
-        Ok(health.check_data()?)
+        let shows_no_items = matches!(
+            (route, verb),
+            (Route::Tables | Route::Spaces, Verb::Get) | (Route::Backups, _)
+        );
+        Ok(if shows_no_items { health.check_complete() } else { health.check_data() }?)
     }
 
     /// Samples the series and the capacity, keeps the memory budget, records events and counts on demand, until the future is dropped.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tombolo_bodies::members::LossBody;
 
+use super::voided;
 use crate::check::Check;
 use crate::finding::Finding;
 use crate::status::ClusterStatus;
@@ -28,6 +29,9 @@ pub(super) fn alarms(status: &ClusterStatus) -> Vec<Finding> {
 
 fn alarm(loss: &LossBody) -> Finding {
     let LossBody { region, cause, at, .. } = loss;
+    if cause == voided::NAME {
+        return voided::loss(loss);
+    }
     let (title, effect, step) = if cause == "partial" {
         (
             format!("Transactions of {region} may be incomplete"),

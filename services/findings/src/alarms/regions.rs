@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use tombolo_bodies::region::RegionBody;
 use tombolo_bodies::tables::{StrategyBody, TableBody};
 
+use super::voided;
 use crate::cause::AlarmSubject;
 use crate::check::Check;
 use crate::finding::Finding;
@@ -15,7 +16,7 @@ pub(super) fn alarms(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Findin
     let mut alarms = Vec::new();
     for (report, region) in status.current() {
         let name = &report.name;
-        for alarm in stopping_writes(name, region) {
+        for alarm in stopping_writes(status, name, region) {
             let dependent = tables.iter().filter(|table| *name == status.own || needs(table, name));
             let failing: BTreeSet<_> = dependent.map(|table| table.name.clone()).collect();
             alarms.push(Finding { failing, ..alarm });
@@ -50,7 +51,7 @@ fn needs(table: &TableBody, region: &String) -> bool {
 }
 
 /// The faults under which a region takes no writes.
-fn stopping_writes(name: &str, region: &RegionBody) -> Vec<Finding> {
+fn stopping_writes(status: &ClusterStatus, name: &str, region: &RegionBody) -> Vec<Finding> {
     let mut alarms = Vec::new();
     if region.storage_full {
         alarms.push(Finding {
@@ -87,6 +88,7 @@ fn stopping_writes(name: &str, region: &RegionBody) -> Vec<Finding> {
         _ if !region.is_member => alarms.push(removed(name)),
         Some("writes_refused") => alarms.push(writes_refused(name)),
         Some("too_many_incarnations") => alarms.push(too_many_incarnations(name)),
+        Some(voided::NAME) => alarms.push(voided::region(status, name, region)),
         _ => {}
     }
     alarms

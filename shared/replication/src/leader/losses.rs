@@ -49,5 +49,9 @@ mod tests {
         let record = LossRecord { loss, dot: change.dot, last: vector(&[("b", 4)]) };
         assert_eq!(follower.catalog().losses().as_slice(), [record]);
         assert_eq!(follower.catalog().losses(), leader.catalog().losses());
+
+        let voided = Loss { cause: LossCause::Voided, ..loss };
+        let refusal = WriteRefusal::UpgradeNeeded { protocol_min: 7 };
+        assert_eq!(leader.record_loss(3, voided), Err(refusal));
     }
 }

@@ -59,6 +59,9 @@ pub enum StateJoinError {
     /// The state may include a change that is quarantined here but not at the peer.
     #[error("the peer's item may include a change that is quarantined here")]
     Quarantined,
+    /// The state has committed a write that a cut has voided.
+    #[error("the peer's item includes a write that a failover has discarded")]
+    Voided,
     /// The states disagree about a write, and neither side has authority over it.
     #[error("two regions hold different contents for the same write of a third region")]
     Disputed,

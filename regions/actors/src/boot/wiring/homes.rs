@@ -1,8 +1,9 @@
 //! Wires the parts that quorum and leader-follower tables need.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use futures_util::future::join;
+use tombolo_causality::CollectFew as _;
 use tombolo_protocol::Probe;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::journal::JournalReader;
@@ -42,6 +43,7 @@ impl Wiring<'_> {
             losses: Arc::clone(&self.membership_status.losses),
             published: published.clone(),
             amnesia: has_amnesia.into(),
+            awaited: Mutex::new(self.links.all().iter().map(|link| link.peer).collect_few()),
             started_with: Arc::clone(self.views.load().vector()),
             copied_ms: monotonic_ms().into(),
             caught_up_epoch: 0.into(),
@@ -79,12 +81,17 @@ impl Wiring<'_> {
         });
         let follower = Arc::clone(&replicas);
         threads.links.run(move || follower.follow_removals());
+        let restarted = Arc::clone(&replicas);
+        threads.links.run(move || restarted.await_peers());
         if self.transfer.is_empty() {
             let replicas = Arc::clone(&replicas);
             let disk = Arc::clone(disk);
             threads.links.run(move || replicas.await_data(disk));
         }
         let catalog_order = open.tables.catalog_order.clone();
+        let voided =
+            LossRecorder::new(Arc::clone(&replicas), catalog_order.clone(), Arc::clone(disk));
+        threads.links.run(move || voided.record_voided());
         let mut recorder =
             LossRecorder::new(Arc::clone(&replicas), catalog_order.clone(), Arc::clone(disk));
         let recovering = Arc::clone(&replicas);

@@ -1,13 +1,14 @@
 //! The state keeps the void writes. A journal search finds those that a failover has merged, or would strand.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use tombolo_causality::Dot;
-use tombolo_datatypes::{Operation, TentativeWrite};
+use tombolo_causality::{CollectFew as _, Dot};
+use tombolo_datatypes::{Delta, Operation, TentativeWrite};
 use tombolo_protocol::decode_change;
 use tombolo_replication::leader::Condition;
 use tombolo_replication::tentative::VoidWrite;
-use tombolo_replication::{Body, ItemKey, Key, ReignEnd, TableDefinition, TableId};
+use tombolo_replication::{Body, ItemDelta, ItemKey, Key, ReignEnd, TableDefinition, TableId};
 use tombolo_storage::{LogRead, LogReader, StorageError, View};
 
 /// The most writes that one report lists.
@@ -35,7 +36,7 @@ pub struct StrandedWrite {
     pub expires_at_ms: Option<u64>,
     /// True if its item has a deadline now.
     pub item_expires: bool,
-    /// The void writes of its change that this region stores, in all tables, whether listed or not.
+    /// The void writes of its change that this region knows, in all tables, whether listed or not.
     pub change_writes: usize,
     /// True if it has no effect. Otherwise it merges as a concurrent write.
     pub is_void: bool,
@@ -50,6 +51,8 @@ pub type StrandedRule =
 /// The writes found so far, the latest reign first.
 #[derive(Default)]
 struct StrandedSearch {
+    /// The table and the rest of its group.
+    group: BTreeSet<TableId>,
     writes: BTreeMap<(u32, u64, Key), StrandedWrite>,
     read_bytes: usize,
 }
@@ -62,26 +65,32 @@ pub(super) fn search(
     ends: &[ReignEnd],
     rule: StrandedRule,
 ) -> Result<(Vec<StrandedWrite>, bool), StorageError> {
-    let mut search = StrandedSearch::default();
+    let is_related = |other: &&Arc<TableDefinition>| {
+        other.id == table.id || other.group().is_some() && other.group() == table.group()
+    };
+    let group = view.catalog().iter().filter(is_related).map(|it| it.id).collect_few();
+    let mut search = StrandedSearch { group, ..StrandedSearch::default() };
     let mut is_whole = search.read_void(view, table.id, ends)?;
     for end in ends.iter().rev() {
         is_whole &= search.read_journal(&mut log, table.id, end)?;
     }
     let mut writes: Vec<_> = search.writes.into_values().collect();
-    let counts = count_void(view, table, &writes)?;
+    let counts = count_void(view, &search.group, &writes)?;
     for write in &mut writes {
         let state = view.get(&ItemKey { table: table.id, key: write.key.clone() })?;
         write.item_expires = state.is_some_and(|state| state.may_expire());
-        write.change_writes = counts.get(&write.change).copied().unwrap_or(0);
+        // A state transfer brings no void writes, so the journal may know more of them than the state.
+        let stored = counts.get(&write.change).copied().unwrap_or(0);
+        write.change_writes = write.change_writes.max(stored);
     }
     rule(view, table, &mut writes)?;
     Ok((writes, is_whole))
 }
 
-/// Counts the void writes of each change in `listed`, in `table` and the rest of its group.
+/// Counts the void writes of each change in `listed`, in the tables of `group`.
 fn count_void(
     view: &View,
-    table: &TableDefinition,
+    group: &BTreeSet<TableId>,
     listed: &[StrandedWrite],
 ) -> Result<BTreeMap<Dot, usize>, StorageError> {
     let mut counts: BTreeMap<_, _> =
@@ -89,16 +98,17 @@ fn count_void(
     if counts.is_empty() {
         return Ok(counts);
     }
-    for member in view
-        .catalog()
-        .iter()
-        .filter(|it| it.id == table.id || it.group().is_some() && it.group() == table.group())
-    {
-        for void in view.void_writes(&member.id)? {
+    for table in group {
+        for void in view.void_writes(table)? {
             counts.entry(void?.write.written.dot).and_modify(|count| *count += 1);
         }
     }
     Ok(counts)
+}
+
+/// Returns true if a client has asked for `delta`.
+fn is_listed(delta: &Delta) -> bool {
+    !delta.is_pruning() && !delta.is_eviction()
 }
 
 impl StrandedSearch {
@@ -123,10 +133,7 @@ impl StrandedSearch {
             let VoidWrite { item, write } = void?;
             let TentativeWrite { written, delta, increment } = &*write;
             let epoch = written.stamp.epoch().reign;
-            if delta.is_pruning()
-                || delta.is_eviction()
-                || !ends.iter().any(|end| end.epoch == epoch)
-            {
+            if !is_listed(delta) || !ends.iter().any(|end| end.epoch == epoch) {
                 continue;
             }
             let write = StrandedWrite {
@@ -171,8 +178,13 @@ impl StrandedSearch {
                     return Ok(true);
                 }
                 let Body::Items(items) = change.body else { continue };
+                let is_void = end.cut.is_some() && change.tentative.is_some();
+                let is_counted = |item: &&ItemDelta| {
+                    is_void && is_listed(&item.delta) && self.group.contains(&item.table)
+                };
+                let change_writes = items.iter().filter(is_counted).count();
                 for (index, item) in (0..).zip(items).filter(|(_, item)| item.table == table) {
-                    if item.delta.is_pruning() || item.delta.is_eviction() {
+                    if !is_listed(&item.delta) {
                         continue;
                     }
                     let tentative = change.tentative.as_ref().map(|it| it.item(index));
@@ -185,8 +197,8 @@ impl StrandedSearch {
                         refusal: None,
                         expires_at_ms: item.delta.expires_at_ms(),
                         item_expires: false,
-                        change_writes: 0,
-                        is_void: end.cut.is_some() && change.tentative.is_some(),
+                        change_writes,
+                        is_void,
                         replaced: item.delta.ctx,
                     };
                     if !self.add(end.epoch, write) {

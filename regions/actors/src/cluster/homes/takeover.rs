@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep};
 use tombolo_causality::{CollectFew as _, Dot, RegionId, ReplicaId};
 use tombolo_protocol::Probe;
 use tombolo_replication::leader::ReignStep;
+use tombolo_replication::tentative::CommittedWrites;
 use tombolo_replication::{Cut, Membership, Opening, Reconfiguration, Reign, ReignEnd, Takeover};
 
 use super::{Homes, ROUND, WatchedTable};
@@ -21,6 +22,8 @@ struct TakeoverAnswers {
     replicas: BTreeSet<ReplicaId>,
     /// Those of them that have no amnesia.
     whole: BTreeSet<RegionId>,
+    /// The regions that have not answered, and that all the others still await after their starts.
+    awaited: BTreeSet<RegionId>,
 }
 
 impl TakeoverAnswers {
@@ -37,6 +40,10 @@ impl TakeoverAnswers {
         members.members().iter().filter(|member| self.whole.contains(&member.region)).count()
     }
 
+    fn awaits_any(&self, members: &Membership) -> bool {
+        members.members().iter().any(|member| self.awaited.contains(&member.region))
+    }
+
     fn are_enough(&self, reign: &Reign, takeover: Takeover, members: &Membership) -> bool {
         reign.may_strand(takeover)
             || self.counted(members) >= reign.answers_needed(takeover, members.members().len())
@@ -46,7 +53,8 @@ impl TakeoverAnswers {
 }
 
 impl Homes {
-    /// Returns the steps that open the reigns which `fence` began. A table has none while too few answer.
+    /// Returns the steps that open the reigns which `fence` began. A table has none while too few answer, or while
+    /// its cut waits for a region that may be starting too.
     pub(super) async fn take_over(&self, fence: Dot, tables: &[WatchedTable]) -> Vec<ReignStep> {
         let answers = self.gather(fence, tables).await;
         let opening = |watched| Some((watched, self.opening(watched, &answers)?));
@@ -90,6 +98,12 @@ impl Homes {
         let voids = is_fenced
             && table.reign.may_cut(takeover, answers.counted(&members), members.members().len())
             && view.catalog().gate().allows(Cut::PROTOCOL_MIN);
+        if voids
+            && answers.awaits_any(&members)
+            && view.catalog().gate().allows(CommittedWrites::PROTOCOL_MIN)
+        {
+            return None;
+        }
         let end = reign.holder.map(|former| ReignEnd {
             epoch: former.epoch,
             replica: former.replica,
@@ -108,7 +122,9 @@ impl Homes {
         let links = self.replicas.links.all();
         let whole =
             (!replicas.has_amnesia()).then_some(replicas.own.region).into_iter().collect_few();
-        let mut answers = TakeoverAnswers { replicas: BTreeSet::from([replicas.own]), whole };
+        let awaited = replicas.awaited();
+        let mut answers =
+            TakeoverAnswers { replicas: BTreeSet::from([replicas.own]), whole, awaited };
         let reigns = || tables.iter().map(|watched| &watched.table.reign);
         let is_deposed = |peer| reigns().all(|reign| reign.deposed.contains(&peer));
         let mut asked: FuturesUnordered<_> = links
@@ -127,9 +143,11 @@ impl Homes {
         while !reigns().all(|reign| is_done(reign, &answers))
             && let Some(answer) = asked.next().await
         {
-            if let Some(ProbeResult { reply, counts, .. }) = answer {
+            if let Some(ProbeResult { reply, counts, awaited, .. }) = answer {
                 answers.replicas.insert(reply.replica);
                 answers.whole.extend(counts.then_some(reply.replica.region));
+                // No region awaits itself, so this also drops the one that has answered.
+                answers.awaited.retain(|region| awaited.contains(region));
             }
         }
         answers

@@ -15,6 +15,7 @@ use tombolo_storage::View;
 use super::Replicas;
 use super::amnesia::AMNESIA;
 use super::empty_start::EMPTY;
+use super::restart::awaited_in;
 use crate::error::Shortfall;
 use crate::host::reads::read_head;
 use crate::peers::forwarding::{
@@ -36,6 +37,8 @@ pub struct ProbeResult {
     pub counts: bool,
     /// True if the peer began empty, and may hold only a part of the cluster's data.
     pub awaits_data: bool,
+    /// The regions that the peer has awaited since its start, and with which it has not caught up.
+    pub awaited: BTreeSet<RegionId>,
 }
 
 impl ProbeResult {
@@ -45,6 +48,7 @@ impl ProbeResult {
                 reply: ProbeReply::decode(&reply.body).map_err(|error| error.to_string())?,
                 counts: reply.status == ANSWERED,
                 awaits_data: reply.headers.iter().any(|(name, _)| name == EMPTY),
+                awaited: awaited_in(&reply.headers),
             }),
             NOT_DONE => Err("it is not ready".to_owned()),
             status => Err(format!("it answered with status {status}")),
@@ -232,6 +236,8 @@ impl Replicas {
         if self.awaits_data() {
             headers.push((EMPTY.to_owned(), String::new()));
         }
+        // Read these before the vector, which then has the changes of a peer that is no longer awaited.
+        headers.extend(self.awaited_headers());
         let may_lack_writes = self.has_amnesia() || self.owes_loss_record();
         let status = if may_lack_writes { NOT_AUTHORITATIVE } else { ANSWERED };
         match self.reply_to(body).await {

@@ -38,10 +38,18 @@ impl Cluster<'_> {
     /// Compares this region's data with every peer's, in order of name, and repairs differences on both
     /// sides.
     pub async fn verify(self) -> Result<Vec<PeerVerification>, VerifyError> {
-        if self.0.health().is_copying() {
-            return Err(VerifyError::CatchingUp);
-        }
+        self.check_comparable()?;
         self.0.verifier.verify().await
+    }
+
+    fn check_comparable(self) -> Result<(), VerifyError> {
+        if self.0.health().is_voided() {
+            Err(VerifyError::Voided)
+        } else if self.0.health().is_copying() {
+            Err(VerifyError::CatchingUp)
+        } else {
+            Ok(())
+        }
     }
 
     /// The latest comparisons that this process began, newest first.
@@ -58,9 +66,7 @@ impl Cluster<'_> {
     /// if the peer needs changes that the journal no longer holds.
     pub async fn resync(self, peer: RegionId) -> Result<LinkStatus, ResyncError> {
         let link = self.0.links.get(&peer).ok_or(UnknownPeer { peer })?;
-        if self.0.health().is_copying() {
-            return Err(VerifyError::CatchingUp.into());
-        }
+        self.check_comparable()?;
         self.0.verifier.begin_with(peer)?;
         if let Some(replication) = link.replication() {
             replication.reconnect().await.map_err(|_| VerifyError::Stopping)?;

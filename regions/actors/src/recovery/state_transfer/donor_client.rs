@@ -12,6 +12,7 @@ use tombolo_replication::StreamPosition;
 use tombolo_replication::state_transfer::coordinator::{DonorCandidate, TransferEvent};
 use tombolo_storage::View;
 
+use crate::error::Impairment;
 use crate::host::supervisor;
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter};
 use crate::peers::handshake::{dial, hello};
@@ -57,7 +58,9 @@ impl DonorClient {
     pub(super) fn peers(&self) -> Vec<DonorCandidate> {
         let links = self.links.all().into_iter();
         let peer = |link: Arc<Link>| {
-            let is_usable = link.is_usable(self.silence_ms_max);
+            // A voided peer answers, but refuses every part.
+            let is_voided = matches!(link.health().impairment(), Some((Impairment::Voided, _)));
+            let is_usable = !is_voided && link.is_usable(self.silence_ms_max);
             let may_ship = link.may_ship();
             let known = &link.progress().known;
             let has = known.direct().clone();

@@ -17,11 +17,12 @@ use tombolo_replication::reconciler::{ItemCopy, Listing, LogTimeout, Span};
 use tombolo_replication::{Key, TableId};
 use tombolo_storage::{ListingLimits, StorageError, View};
 
-use crate::error::SubmitError;
+use crate::error::{Impairment, SubmitError};
 use crate::host::Thread;
 use crate::host::watch;
 use crate::leader::{ImportError, LeaderActor, RepairItems, join_beside};
 use crate::peers::connection::{ConnectionError, ITEM_BYTES_MAX};
+use crate::status::health::RegionHealth;
 use crate::status::metrics::RegionMetrics;
 use crate::status::transfer_status::TransferStatus;
 
@@ -55,6 +56,7 @@ pub(crate) struct LocalData {
     pub(crate) metrics: Arc<RegionMetrics>,
     pub(crate) frame_bytes_max: usize,
     pub(crate) transfer: Arc<TransferStatus>,
+    pub(crate) health: Arc<RegionHealth>,
 }
 
 impl LocalData {
@@ -85,10 +87,19 @@ impl LocalData {
         caught_up.unwrap_or(Ok(()))
     }
 
-    /// Fails during a state transfer, when the local data is inconsistent.
+    /// Fails during a state transfer, when the local data is inconsistent, and once the region is voided.
     pub(super) fn check(&self) -> Result<(), ConnectionError> {
         if self.transfer.is_running() {
             let detail = "the region is copying a snapshot".to_owned();
+            return Err(ConnectionError::Refusing { code: RefusalCode::Unavailable, detail });
+        }
+        self.check_not_voided()
+    }
+
+    /// Keeps the rows of a voided region from its peers.
+    fn check_not_voided(&self) -> Result<(), ConnectionError> {
+        if self.health.is_voided() {
+            let detail = format!("{} shares no data: {}", self.own, Impairment::Voided);
             return Err(ConnectionError::Refusing { code: RefusalCode::Unavailable, detail });
         }
         Ok(())
@@ -172,7 +183,7 @@ impl LocalData {
         ConnectionError::Refusing { code: RefusalCode::Unavailable, detail }
     }
 
-    /// Runs a read of the current view on the background thread.
+    /// Runs a read of the current view on the background thread. Fails if the region is voided by its end.
     pub(crate) async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&View) -> Result<T, StorageError> + Send + 'static,
@@ -183,6 +194,8 @@ impl LocalData {
             // The caller may have left.
             reply.send(read(&views.load_full())).ok();
         });
-        Ok(answer.await.map_err(|_| ConnectionError::Stopped)??)
+        let answer = answer.await.map_err(|_| ConnectionError::Stopped)??;
+        self.check_not_voided()?;
+        Ok(answer)
     }
 }

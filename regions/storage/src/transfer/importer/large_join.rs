@@ -49,6 +49,7 @@ pub struct JoinedState {
     pub scope: JoinScope,
     state: Arc<ItemState>,
     whole: Option<EncodedState>,
+    rule: JoinRule,
     leader: Leader,
     recording: Arc<Recording>,
 }
@@ -73,7 +74,8 @@ impl LargeJoin {
                 .map_err(StorageError::from)?;
             whole = Some(EncodedState { state: Arc::clone(&state), record });
         }
-        let mut joined = JoinedState { item, scope: rule.scope, state, whole, leader, recording };
+        let scope = rule.scope;
+        let mut joined = JoinedState { item, scope, state, whole, rule, leader, recording };
         for _ in 0..CATCH_UP_ROUNDS {
             joined.catch_up()?;
         }
@@ -134,8 +136,10 @@ impl StateImporter<'_> {
         let catalog = self.leader.catalog();
         self.overlay.follow_catalog(catalog)?;
         joined.catch_up()?;
-        let JoinedState { item, scope, state, whole, .. } = joined;
+        let JoinedState { item, scope, state, whole, rule, .. } = joined;
         catalog.by_id(&item.table).ok_or(StateJoinError::NoSuchTable)?;
+        // A cut may have arrived during the join.
+        rule.check_cuts(catalog, &item, &state)?;
         self.stage_result(&item, state, whole.as_ref())?;
         if scope == JoinScope::Applied {
             self.overlay.add_unannounced(item);

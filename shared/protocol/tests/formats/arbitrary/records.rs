@@ -7,9 +7,9 @@ use tombolo_replication::{Body, Loss, LossCause};
 use super::values::{number, replica};
 
 pub(super) fn body() -> impl Strategy<Value = Body> {
-    use LossCause::{Empty, Outdated, Partial, Recovered, Removed, Restored, RolledBack};
+    use LossCause::{Empty, Outdated, Partial, Recovered, Removed, Restored, RolledBack, Voided};
     let cause = prop::sample::select(vec![
-        Empty, Restored, Outdated, RolledBack, Removed, Recovered, Partial,
+        Empty, Restored, Outdated, RolledBack, Removed, Recovered, Voided, Partial,
     ]);
     let start = (any::<u64>(), number())
         .prop_map(|(id, number)| Body::Start { id: StartId::from_random(id), number });
