@@ -32,6 +32,8 @@ pub(crate) enum AlarmSubject {
     Refusals(String),
     /// A vote, a home or a copy is missing, because these regions are away.
     Absent(Vec<String>),
+    /// Tables take no writes, because they wait for these regions.
+    Awaited(Vec<String>),
     /// It explains no other fault, and none explains it.
     Independent,
 }
@@ -86,7 +88,10 @@ impl AlarmSubject {
             | (Self::Paused { at: one, .. }, Self::Paused { at: other, .. })
             | (Self::Disk(one), Self::Refusals(other))
             | (Self::Breaker(one), Self::Breaker(other)) => one == other,
-            (_, Self::Absent(names)) => names.iter().any(|name| self.hinders(name)),
+            (Self::Lag { region, .. }, Self::Awaited(names)) => names.contains(region),
+            (_, Self::Absent(names) | Self::Awaited(names)) => {
+                names.iter().any(|name| self.hinders(name))
+            }
             _ => false,
         }
     }

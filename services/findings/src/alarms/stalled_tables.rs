@@ -10,6 +10,7 @@ use tombolo_bodies::tables::{StrategyBody, TableBody};
 
 use super::homes::{is_fit, names};
 use super::links::LAG_REPORTED_MS;
+use crate::cause::AlarmSubject;
 use crate::check::Check;
 use crate::finding::Finding;
 use crate::format;
@@ -88,6 +89,7 @@ fn of_takeover(
     let remedies = tables.iter().map(|table| Remedy::end_takeover(status, table, to, kind));
     Finding {
         id: format!("takeover-{home}-{}", former.unwrap_or_default()),
+        fault: AlarmSubject::Awaited(former.into_iter().chain([home]).map(String::from).collect()),
         title: format!("{home} cannot finish taking tables over"),
         remedies: remedies.collect(),
         failing: tables.iter().map(|table| table.name.clone()).collect(),
@@ -137,6 +139,7 @@ fn of_late_followers(home: &str, late: &[&str], tables: &[&TableBody]) -> Findin
     let lag = format::period(Duration::from_millis(LAG_REPORTED_MS));
     Finding {
         id: format!("late-followers-{home}-{}", late.join("_")),
+        fault: AlarmSubject::Awaited(late.iter().copied().map(String::from).collect()),
         title: "Tables wait for followers that are behind".into(),
         failing: tables.iter().map(|table| table.name.clone()).collect(),
         ..Finding::error(

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::homes::{table, without};
 use super::{NAMES, changed, findings, healthy};
-use crate::{Check, Finding};
+use crate::{Check, Finding, by_cause};
 
 /// Lets the first region report that `c` takes `t` over from `b`.
 fn taking_over(mut cluster: Value, lasted_ms: u64) -> Value {
@@ -77,4 +77,16 @@ fn a_table_is_named_if_it_needs_a_follower_that_is_far_behind() {
     assert!(problems(&[c], 9_999, "sync").is_empty());
     assert!(problems(&[c], 10_000, "semi_sync").is_empty());
     assert!(problems(&[b, c], 10_000, "async").is_empty());
+}
+
+#[test]
+fn the_lag_that_stops_a_table_is_its_only_alarm() {
+    let behind = || changed(&[("/2/links/links/0", &lagging(20_000))]);
+    for (cluster, home) in [(behind(), "a"), (taking_over(behind(), 5_000), "c")] {
+        let mut alarms = findings(cluster, &[table("t", home, "sync")]);
+        alarms.retain(|finding| !finding.id.is_empty());
+        let [alarm] = &by_cause(alarms)[..] else { panic!("not one alarm") };
+        assert!(alarm.is_error() && alarm.title == "c is lagging behind a", "{alarm:?}");
+        assert_eq!(alarm.failing_tables().collect::<Vec<_>>(), ["t"]);
+    }
 }
