@@ -17,6 +17,7 @@ mod functions;
 mod large_joins;
 mod listeners;
 mod pages;
+mod partial_copies;
 mod protocol_4;
 mod protocol_5;
 mod protocol_6;
@@ -440,6 +441,7 @@ fn every_golden_file_is_checked() {
     let names = names.chain([declared_home::NAME]).chain(volatile_caches::NAMES);
     let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES).chain(texts::NAMES);
     let names = names.chain(expiry::NAMES).chain([sub_batches::NAME]).chain(sendings::NAMES);
+    let names = names.chain(partial_copies::NAMES);
     let names = names.chain(pages::NAMES).chain(redis::NAMES).chain(relative::NAMES);
     let names: BTreeSet<_> = names.map(|name| format!("{name}.hex")).collect();
     let files = fs::read_dir(folder()).unwrap().map(|file| file.unwrap().file_name());
