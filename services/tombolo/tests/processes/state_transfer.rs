@@ -1,6 +1,7 @@
 //! A region that is behind its peers' journals uses state transfer. It keeps its own writes and exposes no
 //! partial state.
 
+mod lost_donor;
 mod spool;
 
 use std::num::NonZeroU64;

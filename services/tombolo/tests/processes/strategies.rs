@@ -9,6 +9,7 @@ mod failover;
 mod forwarding;
 mod groups;
 mod homes;
+mod lagging_homes;
 mod leader_follower;
 mod leases;
 mod lost_home;

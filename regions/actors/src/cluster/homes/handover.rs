@@ -1,7 +1,8 @@
 //! A region hands its tables and the agreement's lead over before it stops.
 //!
 //! ```text
-//! choose the new homes ─▶ tell the peers, which hold their requests ─▶ move the tables ─▶ answer what is running ─▶ move the lead
+//! choose the new homes ─▶ tell the peers, which hold their requests ─▶ move the tables
+//!                      ─▶ answer what is running ─▶ move the lead
 //! ```
 //!
 //! The moves are unplanned, so they depose this region and complete even if it ends early. They strand

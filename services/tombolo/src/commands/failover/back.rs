@@ -48,9 +48,9 @@ struct SpaceMoves {
 impl MoveOutcome {
     /// Returns the outcome of the calls that are left out after `failure`, if that says that no answer came.
     fn after(failure: &CliError) -> Option<Self> {
-        let CliError::Unanswered { url, .. } = failure else { return None };
-        let cause = format!("not tried, because {url} has stopped answering");
-        Some(Self::Failed { cause, code: failure.code() })
+        let cause = "not tried, because an earlier call got no answer".to_owned();
+        let is_unanswered = matches!(failure, CliError::Unanswered { .. });
+        is_unanswered.then(|| Self::Failed { cause, code: failure.code() })
     }
 }
 

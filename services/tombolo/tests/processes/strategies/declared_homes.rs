@@ -10,7 +10,7 @@ use crate::agreement::wait_for_voters;
 use crate::support::{CliRun, HttpClient, LocalCluster, LocalRegion, eventually, home_at, item};
 
 #[track_caller]
-fn run(region: &LocalRegion, line: &str, code: i32) -> String {
+pub(super) fn run(region: &LocalRegion, line: &str, code: i32) -> String {
     CliRun::at(region, &line.split(' ').collect::<Vec<_>>()).expect(code).out
 }
 
@@ -31,14 +31,14 @@ fn restart_under_load(cluster: &mut LocalCluster, name: &str, via: &str, tables:
     load.finish();
 }
 
-struct Load {
+pub(super) struct Load {
     is_over: Arc<AtomicBool>,
     writer: std::thread::JoinHandle<()>,
 }
 
 impl Load {
     /// Returns once every table has taken a write.
-    fn start(region: &LocalRegion, tables: &'static [&str]) -> Self {
+    pub(super) fn start(region: &LocalRegion, tables: &'static [&str]) -> Self {
         let api = region.api;
         let is_over = Arc::new(AtomicBool::new(false));
         let rounds = Arc::new(AtomicU64::new(0));
@@ -61,7 +61,7 @@ impl Load {
         Self { is_over, writer }
     }
 
-    fn finish(self) {
+    pub(super) fn finish(self) {
         self.is_over.store(true, Ordering::Relaxed);
         self.writer.join().unwrap();
     }
