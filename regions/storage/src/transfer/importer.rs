@@ -322,10 +322,7 @@ mod tests {
         let mut region = TestStore::new(NEVER_SEALS);
         let [here, there] = ["here", "there"].map(|name| RegionId::new(name).unwrap());
         let address = || MemberAddress::new("x:1").unwrap();
-        let by = tombolo_causality::Dot::new(
-            ReplicaId::new(there, tombolo_causality::Incarnation(1)),
-            1,
-        );
+        let by = Dot::new(ReplicaId::new(there, tombolo_causality::Incarnation(1)), 1);
         let founding = Membership::founding([here, there].map(|name| (name, address())));
         let mut catalog = Catalog::default();
         catalog.update_members(
@@ -352,7 +349,7 @@ mod tests {
         for (seq, name) in (1..).zip(["here", "b"]) {
             let by = region.leader.replica();
             let command = MemberCommand::Add { region: named(name), address: address() };
-            list = list.after(command, tombolo_causality::Dot::new(by, seq));
+            list = list.after(command, Dot::new(by, seq));
             let mut catalog = Catalog::default();
             catalog.update_members(list.clone());
             let at = StreamPosition { seq, ..StreamPosition::default() };
