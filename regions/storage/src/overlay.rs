@@ -157,6 +157,8 @@ pub struct Overlay {
     stale: StaleHints,
     tentative: TentativeItems,
     committed: CommittedWrites,
+    /// True while the check of a cut may wait for the end of a state transfer.
+    has_unchecked_cuts: bool,
     /// The memory of the largest state that was staged under `catalog`.
     largest_item_bytes: usize,
     /// True if such a state has asked for an early collection.
@@ -208,6 +210,7 @@ impl Overlay {
                 || snapshot.has_garbage(),
             tentative: TentativeItems::default(),
             committed: recovered.committed,
+            has_unchecked_cuts: true,
             largest_item_bytes: 0,
             needs_collection: false,
             staged_void: 0,
@@ -373,6 +376,9 @@ impl Overlay {
             return Ok(None);
         }
         self.follow_catalog(catalog)?;
+        if self.has_unchecked_cuts {
+            self.check_cuts();
+        }
         let frame = core::mem::take(&mut self.frame);
         let changes = frame.changes();
         let position = Arc::new(self.position.clone());

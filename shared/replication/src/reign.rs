@@ -113,11 +113,6 @@ impl Reign {
         self.takeover.is_none() && self.holder.is_some_and(|holder| holder.replica == replica)
     }
 
-    /// Returns true if the reign of `epoch` is over, and its cut is known if it has one.
-    pub fn has_ended(&self, epoch: u32) -> bool {
-        epoch < self.holder.map_or(self.epoch, |holder| holder.epoch)
-    }
-
     /// Returns true if a planned takeover waits for `replica`. That replica has every write, so it can take
     /// the table back.
     pub fn is_handed_over_by(&self, replica: ReplicaId) -> bool {

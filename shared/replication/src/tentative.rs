@@ -20,7 +20,7 @@ use tombolo_causality::{Dot, VersionVector};
 use tombolo_datatypes::{Delta, Horizon, ItemState, TentativeWrite, UndoLog, WriteId};
 use tombolo_resolvers::Resolver;
 
-pub use self::committed::CommittedWrites;
+pub use self::committed::{CommittedRows, CommittedWrites};
 use crate::{Catalog, ItemKey, TableDefinition};
 
 /// The mark of a tentative change.
@@ -123,7 +123,7 @@ impl Catalog {
             Fate::Void
         } else if epoch <= reign.forgotten {
             Fate::Forgotten
-        } else if reign.has_ended(epoch) {
+        } else if epoch < reign.holder.map_or(reign.epoch, |holder| holder.epoch) {
             Fate::Committed
         } else if epoch == reign.epoch && self.horizon().contains(&dot) {
             // Every member had it before any takeover began.

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tombolo_datatypes::{ItemState, WriteId};
+use tombolo_protocol::RegionPosition;
 use tombolo_replication::tentative::{CommitPoint, CommittedWrites, Fate, VoidWrite, resolve};
 use tombolo_replication::{Catalog, ItemKey, Key, TableDefinition, TableId};
 
@@ -163,21 +164,24 @@ impl Overlay {
         tables.into_iter().try_for_each(|table| self.resolve_table(table, catalog.fates(table)))
     }
 
-    /// Returns the committed writes that a cut could still void, including staged ones.
+    /// Returns the committed writes, including staged ones.
     pub(crate) fn committed(&self) -> &CommittedWrites {
         &self.committed
     }
 
     /// Adds the committed writes of the state that another node has written. Its journal does not show them all.
-    pub(crate) fn join_committed(&mut self, committed: &CommittedWrites) {
-        self.committed.join(committed);
-        self.check_cuts();
+    pub(crate) fn join_committed(&mut self, mut committed: CommittedWrites) {
+        let RegionPosition { streams, stamp_floor } = &self.position;
+        committed.check_cuts(&self.catalog, &streams.vector(), stamp_floor.millis());
+        self.committed.join(&self.catalog, &committed);
     }
 
     /// Requests a seal if a cut has just voided committed writes, so that the state tells the other nodes.
-    fn check_cuts(&mut self) {
+    pub(super) fn check_cuts(&mut self) {
+        let RegionPosition { streams, stamp_floor } = &self.position;
         let before = self.committed.voided_after_ms;
-        self.committed.follow(&self.catalog, self.position.stamp_floor.millis());
+        self.has_unchecked_cuts =
+            !self.committed.check_cuts(&self.catalog, &streams.vector(), stamp_floor.millis());
         self.is_seal_requested |= self.committed.voided_after_ms != before;
     }
 

@@ -213,7 +213,7 @@ impl Follower {
             core::cmp::Ordering::Greater => {
                 self.snapshot = Arc::new(self.snapshot.successor(pin, revision)?);
                 let checkpoint = self.snapshot.checkpoint()?;
-                self.replay.overlay.join_committed(&checkpoint.committed);
+                self.replay.overlay.join_committed(checkpoint.committed);
                 self.awaited = checkpoint.replay_from.or(Some(self.reader.first()));
             }
         }

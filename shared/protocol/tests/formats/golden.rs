@@ -21,6 +21,7 @@ mod partial_copies;
 mod protocol_4;
 mod protocol_5;
 mod protocol_6;
+mod protocol_7;
 mod redis;
 mod relative;
 mod requests;
@@ -437,7 +438,7 @@ fn every_golden_file_is_checked() {
     let names = names.chain(requests::requests().into_iter().map(|(name, _)| name));
     let names = names.chain(requests::responses().into_iter().map(|(name, _)| name));
     let names = names.chain(listeners::NAMES).chain([changing_quorums::NAME]).chain(tunnels::NAMES);
-    let names = names.chain(protocol_6::NAMES).chain(claims::NAMES);
+    let names = names.chain(protocol_6::NAMES).chain(protocol_7::NAMES).chain(claims::NAMES);
     let names = names.chain([declared_home::NAME]).chain(volatile_caches::NAMES);
     let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES).chain(texts::NAMES);
     let names = names.chain(expiry::NAMES).chain([sub_batches::NAME]).chain(sendings::NAMES);

@@ -18,7 +18,7 @@ pub enum Cut {
 
 impl ReignEnd {
     /// Returns true if `dot` is void, provided that it is a tentative write of this reign.
-    pub(super) fn voids(&self, dot: Dot) -> bool {
+    pub(crate) fn voids(&self, dot: Dot) -> bool {
         self.cut.is_some() && self.replica == dot.replica && dot.seq > self.accepted
     }
 }

@@ -1,6 +1,7 @@
 //! A cut undoes the writes after it, wherever their items are stored and however they arrived.
 
 mod large_items;
+mod low_cuts;
 
 use tombolo_causality::ReplicaId;
 use tombolo_datatypes::{Element, ItemState, JsonText};
@@ -27,7 +28,10 @@ struct Home {
 
 impl Home {
     fn new(options: OverlayOptions, data_type: DataType, resolver: ResolverKind) -> Self {
-        let mut region = TestStore::new(options);
+        Self::on(TestStore::new(options), data_type, resolver)
+    }
+
+    fn on(mut region: TestStore, data_type: DataType, resolver: ResolverKind) -> Self {
         let mut catalog = Catalog::default();
         catalog.upgrade(4);
         region.leader.replace_catalog(Arc::new(catalog));

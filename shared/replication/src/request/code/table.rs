@@ -387,8 +387,8 @@ error_codes! {
         meaning: "The region is shutting down.",
         remedy: "Ask another region."
     NotReady("not_ready", 503, NotApplied, Transient, "The region is not ready")
-        meaning: "The region takes no writes, so `/readyz` fails. A write gets this code if a member refuses the region's writes, or after too many restarts during an outage.",
-        remedy: "Write to another region. `tombolo doctor` shows an operator the cause.",
+        meaning: "The region takes no writes, so `/readyz` fails. A write gets this code if a member refuses the region's writes, or after too many restarts during an outage. Reads get it too if the region cannot undo writes that a failover discarded.",
+        remedy: "Use another region. `tombolo doctor` shows an operator the cause.",
         see: "See [a region that is not ready](../alerts/region-not-ready.md)."
     SpaceUnavailable("space_unavailable", 503, NotApplied, Transient, "The space is unavailable")
         meaning: "This region's copy of the space is starting or has failed, or the region reaches no member.",
