@@ -314,6 +314,40 @@ fn a_follower_stops_if_the_home_is_put_back_and_resumes_without_it() {
     bank.assert_served(&ALL, OPENING);
 }
 
+/// Lets the transfers reach the new home `delay_ms` after its fence. The region that had confirmed them is put back.
+fn after_late_transfers(delay_ms: u64) -> Bank {
+    let mut bank = Bank::open();
+    let image = bank.cluster.disks[THIRD].image();
+    bank.cluster.set_cuts(|from, _| from == FOLLOWER);
+    bank.transfer();
+    bank.put_back(THIRD, &image);
+    bank.cluster.bar(THIRD, FOLLOWER);
+    bank.cluster.wait(1_000);
+    bank.cluster.set_cuts(|from, _| from == HOME);
+    bank.start(&[THIRD]);
+    bank.cluster.wait_until(|_| bank.table(FOLLOWER, TABLES[0]).reign.takeover.is_some());
+    bank.cluster.wait(delay_ms);
+    bank.cluster.set_cuts(|from, to| (from, to) == (HOME, THIRD));
+    bank.await_failover(THIRD, HOME);
+    bank.cluster.wait(2_000);
+    bank
+}
+
+#[test]
+fn a_new_home_stops_if_it_commits_late_writes_before_its_opening_is_agreed() {
+    let mut banks = (0..2_000).step_by(50).map(after_late_transfers);
+    let mut bank = banks.find(|bank| bank.voided() == [HOME, FOLLOWER]).expect("no delay fits");
+    let holder = bank.table(THIRD, TABLES[0]).reign.holder.unwrap();
+    assert_eq!(holder.replica.region, names(3)[FOLLOWER]);
+
+    bank.cluster.set_cuts(|_, _| false);
+    bank.assert_served(&[THIRD], OPENING);
+    bank.replace_directory(HOME);
+    bank.assert_served(&[HOME, THIRD], OPENING);
+    bank.replace_directory(FOLLOWER);
+    bank.assert_served(&ALL, OPENING);
+}
+
 #[test]
 fn regions_that_are_put_back_wait_for_a_home_that_boots_a_little_later() {
     for late_ms in [0, 5_000, 10_000] {

@@ -7,6 +7,7 @@ mod losses;
 mod spaces;
 mod stalled_tables;
 mod summaries;
+mod voided;
 
 use serde_json::{Value, json};
 use tombolo_bodies::tables::TableBody;

@@ -287,7 +287,7 @@ impl Api {
 
     /// Refuses a request for data while the region catches up, or once it is voided.
     ///
-    /// A voided region still shows its catalog, which the doctor needs, and takes a backup.
+    /// A voided region still lists its spaces, and takes a backup.
     ///
     /// An empty region still takes the calls that ask the members themselves, such as a new cluster's first definition.
     /// They wait for the members, and name the absent ones.
@@ -300,10 +300,8 @@ impl Api {
         if asks_members && !health.is_copying() {
             return Ok(());
         }
-        let shows_no_items = matches!(
-            (route, verb),
-            (Route::Tables | Route::Spaces, Verb::Get) | (Route::Backups, _)
-        );
+        let shows_no_items =
+            matches!((route, verb), (Route::Spaces, Verb::Get) | (Route::Backups, _));
         Ok(if shows_no_items { health.check_complete() } else { health.check_data() }?)
     }
 

@@ -56,7 +56,7 @@ pub(super) fn other_spaces(cx: &Context, status: &ClusterStatus) -> Vec<Examined
 /// Reads the tables. A region that catches up has none, and an alarm says so.
 async fn tables(cx: &Context) -> Result<Vec<TableBody>, Error> {
     match cx.get::<TablesBody>("/v1/tables").await {
-        Err(error) if error.code() == Some("catching_up") => Ok(Vec::new()),
+        Err(error) if matches!(error.code(), Some("catching_up" | "not_ready")) => Ok(Vec::new()),
         answer => Ok(answer?.tables),
     }
 }

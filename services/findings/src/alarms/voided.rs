@@ -29,6 +29,7 @@ pub(super) fn region(status: &ClusterStatus, name: &str, body: &RegionBody) -> F
         id: format!("voided-{name}"),
         title: format!("{name} needs an empty data directory"),
         effect: format!("Reads and writes in {name} get 503."),
+        stops_all_tables: name == status.own,
         ..Finding::error(
             Check::Region,
             format!("{name} cannot undo writes that a failover discarded, and serves no data"),

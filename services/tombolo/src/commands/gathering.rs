@@ -42,7 +42,11 @@ impl<'a> AskedRegion<'a> {
         };
         let tables = match get("/v1/tables") {
             // The region's own report has a finding for this.
-            Err(CliError::Refused(problem)) if problem.code() == Some("catching_up") => Vec::new(),
+            Err(CliError::Refused(problem))
+                if matches!(problem.code(), Some("catching_up" | "not_ready")) =>
+            {
+                Vec::new()
+            }
             reply => reply?.read::<TablesBody>()?.tables,
         };
         Ok((status, tables))

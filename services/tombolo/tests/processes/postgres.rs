@@ -1,6 +1,7 @@
 //! Tests regions on PostgreSQL, beside regions on their own disks.
 
 mod faults;
+mod low_cuts;
 mod setup;
 
 use tombolo_harness::postgres::Server;

@@ -13,6 +13,7 @@ mod lagging_homes;
 mod leader_follower;
 mod leases;
 mod lost_home;
+pub(crate) mod low_cuts;
 mod quorum;
 mod void_versions;
 mod void_writes;
