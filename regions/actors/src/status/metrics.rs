@@ -71,7 +71,7 @@ metrics! {
         IntCounter "tombolo_scan_examined_rows_total" => examined_rows;
         /// Requests refused because too few regions answered a read.
         IntCounter "tombolo_read_quorums_unmet_total" => quorums_unmet;
-        /// Unconfirmed writes that a failover discarded, counting those that reached this region.
+        /// Writes that a failover discarded, counting those that reached this region.
         IntCounter "tombolo_void_writes_total" => void_writes;
         /// Requests refused because their table's home region was unavailable.
         IntCounter "tombolo_home_unavailable_total" => homes_unavailable;

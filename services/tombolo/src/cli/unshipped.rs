@@ -8,7 +8,8 @@ use clap::Args;
 ///
 /// Stop the region, and run this command on its machine, with --url naming a running member. It changes
 /// neither the region's data nor the cluster. The lines go to standard output, and a summary goes to standard
-/// error. A line with "void":true describes a write that was never confirmed.
+/// error. A line with "void":true describes a write that a failover discarded, or whose confirmation
+/// the region did not see.
 ///
 /// Exits with 3 if it finds no region's data, and with 4 if the region still runs or --url names no member of
 /// its cluster. It also exits with 4, after all lines, if a line is incomplete.
