@@ -15,7 +15,7 @@ use tombolo_region::{
 use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
 use tombolo_replication::leader::{Condition, TableCommand, TableOperation};
 use tombolo_replication::read_router::Hop;
-use tombolo_replication::request::{ItemWrite, Ttl, WriteOptions};
+use tombolo_replication::request::{ErrorCode, ItemWrite, Ttl, WriteOptions};
 use tombolo_replication::{
     Acks, Consistency, Key, LeaderFollower, Preset, Quorum, Reconfiguration, SemiSync, Strategy,
     TableDefinition, TableName,
@@ -172,6 +172,31 @@ fn no_read_of_a_balanced_table_misses_a_write_while_two_members_are_removed_at_o
     }));
     load.assert_no_read_missed(&cluster);
     assert_eq!(cluster.regions[0].cluster().members().members().len(), 3);
+}
+
+#[test]
+fn a_removed_region_answers_no_quorum_read_by_itself() {
+    let cluster = Cluster::start(3, 1);
+    alter(&cluster, preset(Preset::ReadHeavy, 3));
+    let [first, leaving] = [0, 2].map(|at| cluster.regions[at].clone());
+    let name = leaving.name();
+    cluster
+        .run_all([(0, async move { first.cluster().remove_member(name, false).await.unwrap() })]);
+    let answers = cluster.run_all([(2, async move {
+        while leaving.cluster().is_member() {
+            sleep(PAUSE).await;
+        }
+        let mut codes = Vec::new();
+        for level in [Consistency::Quorum, Consistency::Eventual] {
+            let mut context = ClientContext::new(Hop::First, Session::new());
+            let guarantees = Guarantees { consistency: Some(level), ..Guarantees::default() };
+            let key = Key::new("any").unwrap();
+            let read = Client::new(&leaving, &mut context).get(TABLE, &key, None, guarantees).await;
+            codes.push(read.err().map(|error| error.failure().code));
+        }
+        codes
+    })]);
+    assert_eq!(answers, [[Some(ErrorCode::NotAMember), None]]);
 }
 
 #[test]

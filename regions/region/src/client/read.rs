@@ -138,7 +138,9 @@ impl ClientCall<'_> {
     ) -> Result<(), RequestError> {
         let r = self.region.peers().replicas().regions_to_read(r);
         if r <= 1 && !self.region.peers().replicas().has_amnesia() {
-            return Ok(());
+            // Writes no longer reach a removed region, so it is not even a quorum of one.
+            let is_member = self.region.cluster().is_member();
+            return if is_member { Ok(()) } else { Err(SubmitError::NotAMember.into()) };
         }
         let _permit = self.wait_permit()?;
         let retry_until = Instant::now() + self.guarantees.wait;
