@@ -55,6 +55,7 @@ use crate::api::SimulatedApi;
 use crate::clients::short_key;
 use crate::invariant::Violation;
 use crate::network::RegionIndex;
+use crate::plan::Workload;
 use crate::request::{ClientOperation, ClusterCommand, RegionTask, SimulatedReply};
 use crate::strategies::StrategiesWorkload;
 
@@ -67,39 +68,40 @@ pub(crate) struct Application<'a>(pub(crate) &'a StrategiesWorkload);
 
 impl Application<'_> {
     pub(crate) async fn run_and_check(self) -> Result<(), Violation> {
+        let w = self.0.plan.write_concern;
+        match self.0.plan.workload {
+            Workload::Pruning => {
+                let all =
+                    try_join3(self.leave_conflicts(), self.refill_baskets(), self.declare_fields());
+                all.await.map(drop)
+            }
+            Workload::Caches => {
+                try_join(self.overfill_caches(), self.run_space_operators()).await.map(drop)
+            }
+            Workload::Retries => Retries::run_and_check(self).await,
+            Workload::Failovers => Box::pin(Failovers::run_and_check(self)).await,
+            Workload::Redis => self.run_redis_clients().await,
+            Workload::Devices => {
+                let devices = Devices::new(self, w);
+                let editors = Editors::new(self, w);
+                let all = try_join3(
+                    devices.run_and_check(),
+                    editors.run_and_check(),
+                    self.run_redis_clients(),
+                );
+                all.await.map(drop)
+            }
+            Workload::Stock => {
+                let shop = Shop::new(self, w);
+                let carts = Carts::new(self, w);
+                try_join(shop.run_and_check(), carts.run_and_check()).await.map(drop)
+            }
+            _ => self.run_bank_and_profiles().await,
+        }
+    }
+
+    async fn run_bank_and_profiles(self) -> Result<(), Violation> {
         let plan = &self.0.plan;
-        if plan.prunes_conflicts {
-            let all =
-                try_join3(self.leave_conflicts(), self.refill_baskets(), self.declare_fields());
-            return all.await.map(drop);
-        }
-        if plan.has_caches {
-            return try_join(self.overfill_caches(), self.change_spaces()).await.map(drop);
-        }
-        if plan.has_retries {
-            return Retries::run_and_check(self).await;
-        }
-        if plan.has_failovers {
-            return Box::pin(Failovers::run_and_check(self)).await;
-        }
-        if plan.has_only_redis {
-            return self.run_redis_clients().await;
-        }
-        if let Some(w) = plan.devices_w {
-            let devices = Devices::new(self, w);
-            let editors = Editors::new(self, w);
-            let all = try_join3(
-                devices.run_and_check(),
-                editors.run_and_check(),
-                self.run_redis_clients(),
-            );
-            return all.await.map(drop);
-        }
-        if let Some(w) = plan.stock_w {
-            let shop = Shop::new(self, w);
-            let carts = Carts::new(self, w);
-            return try_join(shop.run_and_check(), carts.run_and_check()).await.map(drop);
-        }
         let mut random = Random::new(plan.seed ^ 0xa991_1ca7);
         self.open_bank(&mut random).await?;
         self.define_profiles(&mut random).await?;
@@ -147,7 +149,7 @@ impl Application<'_> {
 
     /// Moves the bank's home now and then until the world heals, unless the plan loses it.
     async fn operate(self, seed: u64) -> Result<(), Violation> {
-        if self.0.plan.loses_home {
+        if self.0.plan.workload == Workload::LostHome {
             return self.lose_home(seed).await;
         }
         let mut random = Random::new(seed);

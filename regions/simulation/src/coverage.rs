@@ -81,6 +81,7 @@ counted! {
         HolderFrozen => "holder frozen until after a takeover",
         ArchiverCrashed => "crash of an archiver",
         HistoryForked => "forked copy of a directory restored",
+        PutBackDuringOutage => "regions put back while another is down",
         DiskHung => "disk hangs",
         DialsOutBarred => "region cannot dial",
         DialsInBarred => "region cannot be dialled",
@@ -240,6 +241,10 @@ counted! {
         LaterArchiveRestored => "late change restored from a later backup's archive",
         LeftOutWithItsCause => "change left out of a restore with its cause",
         MemberUnheard => "member named as unheard by a restore",
+        PromiseExcused => "broken promise excused by an incident",
+        VoidedReplaced => "region replaced after a cut below its commit point",
+        CutUnguarded => "cut below a commit point during an upgrade",
+        AllVoided => "every region with data voided",
         HomeMoved => "home moved by an operator",
         FailoverSeen => "unplanned failover seen by a region",
         Promoted => "survivor promoted",
@@ -254,21 +259,35 @@ counted! {
 }
 
 impl FaultKind {
-    /// Returns true if only the worlds of [`crate::WorldPlan::strategies`] meet this fault.
+    /// Returns true if it cannot strike a region that keeps its storage in a database.
+    pub(crate) fn needs_files(self) -> bool {
+        matches!(
+            self,
+            Self::CrashAtCall
+                | Self::SyncFailed
+                | Self::DiskLied
+                | Self::DiskFull
+                | Self::ImageRestored
+                | Self::DirectoryCloned
+                | Self::BackupRestored
+                | Self::StartedTwice
+                | Self::HistoryForked
+        )
+    }
+
+    /// Returns true if only the scenarios of [`crate::Workload::Strategies`] must meet this fault.
     pub fn is_strategies_only(self) -> bool {
         self > Self::HistoryForked
     }
 }
 
 impl PathKind {
-    /// Returns true if only the worlds of [`crate::WorldPlan::strategies`] take this path.
+    /// Returns true if only the scenarios of [`crate::Workload::Strategies`] must take this path.
     pub fn is_strategies_only(self) -> bool {
         self >= Self::HomeMoved
     }
 
-    /// Returns true if only the worlds of [`crate::WorldPlan::application`], [`crate::WorldPlan::stock`],
-    /// [`crate::WorldPlan::devices`], [`crate::WorldPlan::retries`], [`crate::WorldPlan::failovers`],
-    /// [`crate::WorldPlan::snapshots`] or [`crate::WorldPlan::archives`] take this path.
+    /// Returns true if only an application, an archive or a rare loss takes this path.
     pub fn is_application_only(self) -> bool {
         (Self::Transferred..Self::HomeMoved).contains(&self)
     }

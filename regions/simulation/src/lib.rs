@@ -104,7 +104,7 @@ pub use campaign::{
 pub use coverage::{Coverage, FaultKind, PathKind};
 pub use invariant::{Invariant, Violation};
 pub use mutant::Mutant;
-pub use plan::{Tuning, WorldPlan};
+pub use plan::{FixedChoices, Tuning, Workload, WorldPlan};
 pub use random::Random;
 pub use scenario::Scenario;
 pub use trace::Trace;

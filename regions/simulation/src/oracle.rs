@@ -20,6 +20,7 @@ use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::DataType;
 use tombolo_protocol::{JournalFrame, JournalRecord, decode_change, decode_position};
 use tombolo_replication::idempotency::IdempotencyKeyHash;
+use tombolo_replication::tentative::CommittedWrites;
 use tombolo_replication::{Body, Change, ItemKey, Membership, TableId};
 use tombolo_resolvers::ResolverKind;
 use tombolo_storage::View;
@@ -77,6 +78,10 @@ pub(crate) struct Oracle {
     /// True if a region kept parts of streams that no region has in full. The oracle does not track those
     /// parts, so it stops checking values.
     pub(crate) has_partial_streams: bool,
+    /// True if two agreed changes have one dot, or have changed one reign without knowing of each other.
+    pub(crate) has_split_agreement: bool,
+    /// The `sync` and `semi_sync` writes that had reached a follower when a disk lost them.
+    dropped_copies: BTreeSet<Dot>,
     /// False if the workload checks its items itself.
     pub(crate) models_items: bool,
     /// Changes that cannot be applied.
@@ -121,6 +126,8 @@ impl Oracle {
             reused: BTreeSet::new(),
             noticeable_loss: None,
             has_partial_streams: false,
+            has_split_agreement: false,
+            dropped_copies: BTreeSet::new(),
             models_items: true,
             lost_changes: BTreeMap::new(),
             transferred: BTreeSet::new(),
@@ -220,6 +227,7 @@ impl Oracle {
         let stream = self.streams.entry(dot.replica).or_default();
         if let Some(known) = stream.get_mut(index) {
             if known.bytes != bytes {
+                self.has_split_agreement = dot.replica.is_agreed();
                 return Err(Invariant::I5.violated(format!("{dot} has two payloads")));
             }
             let name = self.names[region];
@@ -282,11 +290,14 @@ impl Oracle {
                     self.learn_write(change, &write);
                 }
             }
-            Body::Redefine(table) => self.learn_cuts(table, change.dot),
+            Body::Redefine(table) => self.learn_reign(table, change)?,
             Body::RedefineMany(tables) => {
                 for table in tables {
-                    self.learn_cuts(table, change.dot);
+                    self.learn_reign(table, change)?;
                 }
+            }
+            Body::Upgrade(CommittedWrites::PROTOCOL_MIN..) => {
+                self.cuts.guards.insert(change.dot);
             }
             Body::Collect(horizon, _) => drop(self.horizons.insert(change.dot, horizon.clone())),
             _ => {}

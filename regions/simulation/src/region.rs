@@ -25,7 +25,7 @@ use crate::events::{Events, ObservedEvent, ProcessId};
 use crate::machine::{Hardware, Machine};
 use crate::mutant::Mutant;
 use crate::network::RegionIndex;
-use crate::plan::WorldPlan;
+use crate::plan::{Workload, WorldPlan};
 use crate::wire::Wire;
 
 use self::nodes::SimulatedNodes;
@@ -161,7 +161,7 @@ impl SimulatedRegion {
         let settings = settings(env, self.name);
         let events = handles.events.clone();
         let engine = Arc::new(SimulatedEngine);
-        let has_texts = env.plan.devices_w.is_some();
+        let has_texts = env.plan.workload == Workload::Devices;
         let start: Task<_> = if env.plan.has_database(self.index) {
             let spare = (!seed.is_multiple_of(4) || env.plan.scenario.is_some()).then(|| {
                 let on = (&Rc::new(Hardware::new(&env.plan)), &handles.wire);
@@ -207,7 +207,7 @@ impl SimulatedRegion {
         let region = opened.region.clone();
         let stopping = Rc::clone(&machine);
         // Only these worlds have homes to hand over.
-        let hands_over = plan.has_strategies;
+        let hands_over = plan.workload.is_task();
         machine.run(async move {
             if hands_over {
                 region.cluster().hand_over().await;
@@ -246,9 +246,10 @@ impl SimulatedRegion {
         self.open().map(|region| region.cluster().members())
     }
 
-    /// Returns true if the region is open and not catching up.
+    /// Returns true if the region is open, and neither catching up nor voided.
     pub(crate) fn is_serving(&self) -> bool {
-        self.open().is_some_and(|region| !region.health().is_catching_up())
+        let health = self.open().map(tombolo_region::Region::health);
+        health.is_some_and(|health| !health.is_catching_up() && !health.is_voided())
     }
 
     /// Returns true while the region compares itself with its peers.
@@ -296,7 +297,11 @@ impl SimulatedRegion {
             format!("{} {} {reason} lag {} ms", link.peer, link.state, link.inbound_lag_ms)
         });
         let links = links.collect::<Vec<_>>().join(", ");
-        let silent = if open.health().is_catching_up() { ", catching up" } else { "" };
+        let silent = match open.health() {
+            health if health.is_catching_up() => ", catching up",
+            health if health.is_voided() => ", voided",
+            _ => "",
+        };
         format!(
             "{}{silent}: {:?}; {links}; {:?}",
             open.replica(),

@@ -73,7 +73,7 @@ impl Scenario {
 
     /// Returns true if it runs the workload of homes, quorums and claims.
     pub fn has_strategies(&'static self) -> bool {
-        self.plan(0).has_strategies
+        self.plan(0).workload.is_task()
     }
 
     /// Returns the faults that its world must meet.

@@ -25,6 +25,8 @@ pub(crate) enum ScheduledEvent {
     EndDuplicate { number: u64 },
     /// The witness starts, unless it runs.
     StartWitness,
+    /// The operator looks for voided regions.
+    Inspection,
     /// A promotion goes on.
     Promotion,
     /// A region's archiver runs one round.
@@ -48,6 +50,10 @@ pub(crate) enum FaultFollowUp {
     PowerCut { region: RegionIndex },
     /// Restores an old disk image.
     Image { region: RegionIndex },
+    /// Ends a region for long, and restores the copies that others have.
+    Outage { region: RegionIndex },
+    /// Lets that region start.
+    Return { region: RegionIndex },
     /// Rolls a region back to before its isolated writes.
     Before { region: RegionIndex },
     /// Restores a region from its backup.

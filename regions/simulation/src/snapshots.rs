@@ -262,6 +262,20 @@ impl SnapshotWorld {
         Ok(())
     }
 
+    /// Checks that the regions which have the first one's changes have its data too.
+    fn check_digests(&self) -> Result<(), Violation> {
+        let serving = self.sites.iter().filter(|site| site.trouble().is_none());
+        let views: Vec<_> = serving.filter_map(Site::view).collect();
+        let level = views.iter().filter(|view| view.vector() == views[0].vector());
+        let digests: Result<Vec<_>, _> = level.map(|view| view.digest(None)).collect();
+        let digests = digests.map_err(|error| Invariant::Alive.violated(error.to_string()))?;
+        if digests.windows(2).any(|pair| pair[0] != pair[1]) {
+            let detail = format!("equal version vectors have different digests: {digests:?}");
+            return Err(Invariant::I2.violated(detail));
+        }
+        Ok(())
+    }
+
     fn now_ms(&self) -> u64 {
         self.handles.wire.now_us() / 1_000
     }
@@ -277,14 +291,15 @@ impl SnapshotWorld {
         let drained = self.drain_events();
         // A fork explains other violations, so it comes first.
         let verdict = self.check_forks().and(verdict).and(drained);
+        let is_split = self.coverage.has_path(PathKind::AgreementForked);
+        let differing = self.check_digests().err().filter(|_| !is_split);
         (0..self.sites.len()).for_each(|at| self.end_process(at, operator::Ending::Kill));
         // The oracle cannot name the changes of a stream that is forked, or that was given up in a state transfer.
-        let is_blind = [PathKind::AgreementForked, PathKind::GivenUp]
-            .into_iter()
-            .any(|path| self.coverage.has_path(path));
+        let is_blind = is_split || self.coverage.has_path(PathKind::GivenUp);
+        let violation = verdict.err().filter(|it| !is_blind || it.invariant == Invariant::Alive);
         self.trace.word(self.handles.wire.with(|state| state.trace.value()));
         WorldOutcome {
-            violation: verdict.err().filter(|it| !is_blind || it.invariant == Invariant::Alive),
+            violation: violation.or(differing),
             missed: None,
             simulated_ms: self.now_ms(),
             trace: self.trace,

@@ -86,7 +86,7 @@ impl StrategiesWorkload {
 
     /// Runs to the end and reports the verdict to the world.
     pub(crate) async fn run(self) {
-        let verdict = if self.plan.has_application {
+        let verdict = if self.plan.workload.is_application() {
             Application(&self).run_and_check().await
         } else {
             self.run_and_check().await
@@ -113,17 +113,40 @@ impl StrategiesWorkload {
         }
         let last = clients.iter_mut().zip(0..self.plan.regions);
         let served = join_all(last.map(|(client, region)| client.finish(region, &tables))).await;
-        for ((table, key), timeline) in self.timelines.borrow().iter() {
-            table.check(*key, &changes.promised(*table, timeline))?;
-            let reads = self.bounded_reads.borrow();
-            for (_, read) in reads.iter().filter(|(item, _)| *item == (*table, *key)) {
-                let stale =
-                    |anomaly| Invariant::I7.violated(format!("{}/{key}: {anomaly}", table.name()));
-                timeline.check_not_behind(read).map_err(stale)?;
+        let incidents = self.survey().await.incidents;
+        for (item, timeline) in self.timelines.borrow().iter() {
+            if let Err(violation) = self.check_key(*item, timeline, &changes) {
+                self.excuse(violation, item.0.is_excused(incidents))?;
             }
         }
         served.into_iter().collect::<Result<(), _>>()?;
         operator.set_absent_region(false).await
+    }
+
+    fn check_key(
+        &self,
+        (table, key): (WorkloadTable, u64),
+        timeline: &KeyTimeline,
+        changes: &QuorumChanges<'_>,
+    ) -> Result<(), Violation> {
+        table.check(key, &changes.promised(table, timeline))?;
+        let reads = self.bounded_reads.borrow();
+        for (_, read) in reads.iter().filter(|(item, _)| *item == (table, key)) {
+            let stale =
+                |anomaly| Invariant::I7.violated(format!("{}/{key}: {anomaly}", table.name()));
+            timeline.check_not_behind(read).map_err(stale)?;
+        }
+        Ok(())
+    }
+
+    /// Notes `violation` if an incident excuses it, and returns it otherwise.
+    pub(crate) fn excuse(&self, violation: Violation, is_excused: bool) -> Result<(), Violation> {
+        if !is_excused {
+            return Err(violation);
+        }
+        self.log(format!("an incident excuses this: {violation}"));
+        self.record_path(PathKind::PromiseExcused);
+        Ok(())
     }
 
     pub(crate) fn is_healed(&self) -> bool {

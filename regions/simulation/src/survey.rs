@@ -27,6 +27,21 @@ pub(crate) struct WorldSurvey {
     pub(crate) may_have_deficits: bool,
     /// True if streams were given up. The items then need not match `applied`.
     pub(crate) has_partial_streams: bool,
+    pub(crate) incidents: Incidents,
     /// The status of the regions, for a failure report.
     pub(crate) status: String,
+}
+
+/// What has happened in a world, as far as it withdraws a promise of the fault model.
+#[derive(Clone, Copy, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each can happen beside the others")]
+pub(crate) struct Incidents {
+    /// A clock was off by more than a drift.
+    pub(crate) has_wrong_clock: bool,
+    /// A region was put back without knowing it, or more disks were lost than a write with two copies survives.
+    pub(crate) has_lost_copies: bool,
+    /// Such a loss has cost a write that its home may have acknowledged.
+    pub(crate) has_undone_confirmed_write: bool,
+    /// A region has started on an old copy while a member's release could not read start records.
+    pub(crate) has_unrecorded_start: bool,
 }

@@ -12,6 +12,7 @@ mod failovers;
 mod faults;
 mod forks;
 mod impostor;
+mod incidents;
 mod joins;
 mod large_items;
 mod losses;
@@ -24,6 +25,7 @@ mod recorder;
 mod requests;
 mod stock;
 mod verification;
+mod voided;
 mod witness;
 mod workload;
 
@@ -50,10 +52,11 @@ use crate::log_lines::LogLines;
 use crate::machine::Hardware;
 use crate::network::{Network, RegionIndex};
 use crate::oracle::{ForkPoints, Oracle};
-use crate::plan::WorldPlan;
+use crate::plan::{Workload, WorldPlan};
 use crate::queue::TimedQueue;
 use crate::region::{SimulatedRegion, WorldHandles};
 use crate::scheduled_event::ScheduledEvent;
+use crate::survey::Incidents;
 use crate::trace::Trace;
 use crate::wire::Wire;
 
@@ -97,6 +100,7 @@ pub(crate) struct World {
     lost_region: Option<RegionIndex>,
     /// The regions that have started on a disk that may have lost data.
     regions_with_lost_data: BTreeSet<RegionIndex>,
+    incidents: Incidents,
     promotion: Option<promotion::Promotion>,
     director: director::Director,
     clients: Vec<SessionClient>,
@@ -178,7 +182,7 @@ fn run_to_the_end(plan: &WorldPlan) -> std::io::Result<WorldOutcome> {
     let events = Events::default();
     let lines = LogLines { events: events.clone(), logs_events: plan.logs_events };
     let world = async {
-        if plan.has_snapshots {
+        if plan.workload == Workload::Snapshots {
             Box::pin(crate::snapshots::run(plan.clone(), &tasks, events)).await
         } else {
             World::new(plan.clone(), &tasks, events).run().await
@@ -251,6 +255,7 @@ impl World {
             kept_down: BTreeSet::new(),
             lost_region: None,
             regions_with_lost_data: BTreeSet::new(),
+            incidents: Incidents::default(),
             promotion: None,
             director: director::Director::default(),
             backups: BTreeMap::new(),
@@ -292,6 +297,8 @@ impl World {
     }
 
     fn begin(&mut self) {
+        let described = self.env.plan.to_string();
+        self.env.log(|| described);
         let begins_with_earlier_releases = self.env.plan.begins_with_earlier_releases();
         let first_protocols = self.env.plan.first_protocols;
         for region in &mut self.regions {
@@ -302,8 +309,9 @@ impl World {
         }
         self.start_witness();
         (0..self.regions.len()).for_each(|region| self.schedule_archiver(region));
-        if self.env.plan.has_strategies {
+        if self.env.plan.workload.is_task() {
             self.begin_workload();
+            self.env.queue.schedule(0, ScheduledEvent::Inspection);
         }
         for client in 0..self.clients.len() {
             let at_us = 1_000 + self.env.random.below(self.env.plan.think_ms * 1_000);
@@ -334,7 +342,9 @@ impl World {
                 self.wait_for_event().await;
             }
         }
-        self.check_archives();
+        if !self.excuse_violation() {
+            self.check_archives();
+        }
         self.end()
     }
 
@@ -360,6 +370,7 @@ impl World {
             ScheduledEvent::Heal if self.healed => {}
             ScheduledEvent::Heal => self.heal(),
             ScheduledEvent::StartWitness => self.start_witness(),
+            ScheduledEvent::Inspection => self.replace_voided_regions(),
             ScheduledEvent::Promotion => self.advance_promotion(),
             ScheduledEvent::Archive { region } => {
                 self.run_archiver(region);

@@ -3,6 +3,7 @@
 //! It exits with 0 if every guarantee held or every planted bug was found, with 2 on wrong usage, and with 1
 //! otherwise.
 
+mod choices;
 mod directed;
 
 use std::io::{self, Write as _};
@@ -63,29 +64,8 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
     let plan = |seed| {
         let mut plan = if let Some(scenario) = scenario {
             scenario.plan(seed)
-        } else if arguments.swarm {
-            WorldPlan::swarm(seed)
-        } else if arguments.application {
-            WorldPlan::occasional_loss(seed)
-                .or_else(|| WorldPlan::occasional_pruning(seed))
-                .or_else(|| WorldPlan::occasional_caches(seed))
-                .unwrap_or_else(|| WorldPlan::application(seed))
-        } else if arguments.stock {
-            WorldPlan::stock(seed)
-        } else if arguments.devices {
-            WorldPlan::devices(seed)
-        } else if arguments.databases {
-            WorldPlan::databases(seed)
-        } else if arguments.snapshots {
-            WorldPlan::snapshots(seed)
-        } else if arguments.retries {
-            WorldPlan::retries(seed)
-        } else if arguments.failovers {
-            WorldPlan::failovers(seed)
-        } else if arguments.archives {
-            WorldPlan::archives(seed)
-        } else if arguments.strategies {
-            WorldPlan::occasional_outage(seed).unwrap_or_else(|| WorldPlan::strategies(seed))
+        } else if let Some(fixed) = choices::fixed(arguments) {
+            WorldPlan::draw(seed, fixed)
         } else {
             WorldPlan::single(seed, arguments.minutes)
         };
@@ -268,26 +248,8 @@ fn explain(arguments: &Simulate, plan: &WorldPlan, failed: &FailedWorld) -> io::
     without.extend(arguments.without.iter().cloned());
     let kind = if let Some(name) = &arguments.scenario {
         format!("--scenario {name:?}")
-    } else if arguments.swarm {
-        format!("--swarm --run-ms {}", smallest.run_ms)
-    } else if arguments.application {
-        format!("--application --run-ms {}", smallest.run_ms)
-    } else if arguments.stock {
-        format!("--stock --run-ms {}", smallest.run_ms)
-    } else if arguments.devices {
-        format!("--devices --run-ms {}", smallest.run_ms)
-    } else if arguments.databases {
-        format!("--databases --run-ms {}", smallest.run_ms)
-    } else if arguments.snapshots {
-        format!("--snapshots --run-ms {}", smallest.run_ms)
-    } else if arguments.retries {
-        format!("--retries --run-ms {}", smallest.run_ms)
-    } else if arguments.failovers {
-        format!("--failovers --run-ms {}", smallest.run_ms)
-    } else if arguments.archives {
-        format!("--archives --run-ms {}", smallest.run_ms)
-    } else if arguments.strategies {
-        format!("--strategies --run-ms {}", smallest.run_ms)
+    } else if choices::fixed(arguments).is_some() {
+        format!("{} --run-ms {}", choices::flags(arguments), smallest.run_ms)
     } else {
         format!("--minutes {}", arguments.minutes)
     };

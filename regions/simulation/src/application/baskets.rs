@@ -41,10 +41,12 @@ impl Application<'_> {
                 baskets.push((key, acknowledged));
             }
         }
-        self.0.wait_until_quiet().await?;
-        if !plan.loses_data() {
+        let survey = self.0.wait_until_quiet().await?;
+        if survey.regions_with_losses == 0 {
             for (key, acknowledged) in baskets {
-                self.check_basket(random.index(plan.regions), key, &acknowledged).await?;
+                let checked = self.check_basket(random.index(plan.regions), key, &acknowledged);
+                // By a wrong clock the old basket is still alive, and an addition expires with it.
+                checked.await.or_else(|it| self.0.excuse(it, survey.incidents.has_wrong_clock))?;
             }
         }
         Ok(())

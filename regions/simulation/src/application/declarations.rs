@@ -57,8 +57,7 @@ impl Application<'_> {
             polls.push(poll);
             sleep(Duration::from_millis(random.below(plan.run_ms / ROUNDS))).await;
         }
-        self.0.wait_until_quiet().await?;
-        if !plan.loses_data() {
+        if self.0.wait_until_quiet().await?.regions_with_losses == 0 {
             for poll in polls {
                 self.check_poll(random.index(plan.regions), &poll).await?;
             }

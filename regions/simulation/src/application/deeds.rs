@@ -103,7 +103,9 @@ impl Application<'_> {
                 let [now, then] = [&now, &item].map(values);
                 let detail =
                     format!("deed {key} is {now:?}, and {verdict} {version:?} of {then:?}");
-                return Err(Invariant::Linearizable.violated(detail));
+                let is_excused = self.0.survey().await.incidents.has_unrecorded_start;
+                self.0
+                    .excuse(Invariant::Linearizable.violated(detail), has_matched && is_excused)?;
             }
             if is_void && is_collected && now.value.is_some() {
                 self.0.record_path(PathKind::VoidVersionRefused);

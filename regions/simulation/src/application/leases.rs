@@ -15,7 +15,7 @@ use tombolo_replication::request::{Guarantees, ItemWrite, Ttl, WriteOptions};
 use super::{Application, json, write};
 use crate::Random;
 use crate::clients::short_key;
-use crate::coverage::{FaultKind, PathKind};
+use crate::coverage::PathKind;
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
 
@@ -33,10 +33,6 @@ impl Application<'_> {
     /// Takes and renews leases until the world heals.
     pub(super) async fn hold_leases(self, seed: u64) -> Result<(), Violation> {
         let plan = &self.0.plan;
-        // A clock that goes back, or the clock of the next home, can revive a lease.
-        if plan.allows(FaultKind::ClockJumpedAhead) || plan.allows(FaultKind::ClockJumpedBack) {
-            return Ok(());
-        }
         let mut random = Random::new(seed);
         while !self.0.is_healed() {
             if let Some(home) = self.home_of_bank(random.index(plan.regions)).await {
@@ -71,7 +67,12 @@ impl Application<'_> {
         if !matches!(renewed, Some(Ok(_))) {
             return Ok(());
         }
+        // A wrong clock can revive a lease, and so can the loss of its copies.
         if missed.contains(&true) {
+            let incidents = self.0.survey().await.incidents;
+            if incidents.has_wrong_clock || incidents.has_undone_confirmed_write {
+                return Ok(());
+            }
             let detail = format!("a strong read missed lease {key}, which was renewed in time");
             return Err(Invariant::Linearizable.violated(detail));
         }

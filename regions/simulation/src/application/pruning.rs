@@ -36,12 +36,13 @@ impl Application<'_> {
         let documents = (DataType::Document, ResolverKind::Merge);
         self.define(FORMS, documents, (Strategy::MultiLeader, schema), &mut random).await?;
         let forms = join_all((0..CLIENTS).map(|_| self.fill_forms(random.next_u64()))).await;
-        self.0.wait_until_quiet().await?;
+        let incidents = self.0.wait_until_quiet().await?.incidents;
         for region in self.living_regions() {
-            self.await_pruning(region).await?;
+            // A clock that was ahead delays the end of a conflict.
+            let pruned = self.await_pruning(region).await;
+            pruned.or_else(|it| self.0.excuse(it, incidents.has_wrong_clock))?;
         }
-        self.0.wait_until_quiet().await?;
-        if !self.0.plan.loses_data() {
+        if self.0.wait_until_quiet().await?.regions_with_losses == 0 {
             for (key, expected) in forms.into_iter().flatten() {
                 self.check_form(key, &expected, random.index(self.0.plan.regions)).await?;
             }

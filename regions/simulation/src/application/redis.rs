@@ -44,7 +44,7 @@ impl Application<'_> {
         let plan = &self.0.plan;
         let mut random = Random::new(plan.seed ^ 0x4ed1_5c11);
         self.define_database(MERGED, Strategy::MultiLeader, &mut random).await?;
-        if !plan.loses_data() {
+        if !plan.may_lose_data() {
             let led = Strategy::LeaderFollower(LeaderFollower {
                 home: random.pick(&self.0.names),
                 acks: Acks::SemiSync(SemiSync { followers: plan.regions / 2 }),

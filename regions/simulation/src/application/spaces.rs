@@ -50,7 +50,13 @@ struct PutAnswer {
 }
 
 impl Application<'_> {
-    pub(super) async fn change_spaces(self) -> Result<(), Violation> {
+    /// The list of spaces is agreed, so it keeps its promises only while the voters keep their data.
+    pub(super) async fn run_space_operators(self) -> Result<(), Violation> {
+        let Err(violation) = self.change_spaces().await else { return Ok(()) };
+        self.0.excuse(violation, self.0.survey().await.incidents.has_lost_copies)
+    }
+
+    async fn change_spaces(self) -> Result<(), Violation> {
         let history = RefCell::default();
         let regions = 0..self.0.plan.regions;
         let operators = regions.clone().map(|region| self.operate_spaces(region, &history));

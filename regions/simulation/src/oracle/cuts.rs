@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use tombolo_causality::{CollectFew as _, Dot, RegionId, VersionVector};
 use tombolo_replication::{Body, Change, Holder, ItemKey, ReignEnd, TableDefinition, TableId};
 
-use super::{ModelItem, Oracle};
+use super::{ModelItem, Oracle, seen_by};
+use crate::invariant::{Invariant, Violation};
 
 #[derive(Debug, Default)]
 pub(super) struct Cuts {
@@ -13,8 +14,14 @@ pub(super) struct Cuts {
     ends: BTreeMap<(TableId, u32), (ReignEnd, Dot)>,
     /// The items that have void writes.
     items: BTreeSet<ItemKey>,
+    /// The changes that have recorded a protocol in which a region notices a cut below its commit point.
+    pub(super) guards: BTreeSet<Dot>,
+    /// The steps of reigns that came before all of those.
+    unguarded: BTreeSet<Dot>,
     /// The latest holder of each table's reign.
     holders: BTreeMap<TableId, Option<Holder>>,
+    /// The changes of each table's reign, each with those that it has seen.
+    steps: BTreeMap<TableId, BTreeMap<Dot, VersionVector>>,
 }
 
 impl Cuts {
@@ -31,8 +38,47 @@ impl Cuts {
 }
 
 impl Oracle {
+    /// Records a new version of `table`. No two steps of a reign may be concurrent.
+    pub(super) fn learn_reign(
+        &mut self,
+        table: &TableDefinition,
+        change: &Change,
+    ) -> Result<(), Violation> {
+        let by = change.dot;
+        let seen = seen_by(change);
+        if !self.cuts.guards.iter().any(|guard| seen.contains(guard)) {
+            self.cuts.unguarded.insert(by);
+        }
+        let steps = self.cuts.steps.entry(table.id).or_default();
+        let rival = steps
+            .iter()
+            .find(|(dot, its)| **dot != by && !seen.contains(dot) && !its.contains(&by));
+        if let Some((rival, _)) = rival {
+            self.has_split_agreement = true;
+            let detail = format!("{rival} and {by} both change the reign of {}", table.name);
+            return Err(Invariant::I8.violated(detail));
+        }
+        if table.reign.epoch > 0 {
+            steps.insert(by, seen);
+        }
+        self.learn_cuts(table, by);
+        Ok(())
+    }
+
+    /// Takes back the step and the cuts of a change that is lost everywhere.
+    pub(super) fn forget_reign(&mut self, lost: Dot) {
+        for steps in self.cuts.steps.values_mut() {
+            steps.remove(&lost);
+        }
+        if self.cuts.ends.extract_if(.., |_, (_, by)| *by == lost).count() > 0 {
+            for item in self.cuts.items.clone() {
+                self.rebuild_item(&item);
+            }
+        }
+    }
+
     /// Records the new cuts of `table` as made by the change `by`, and takes their writes out of the items.
-    pub(super) fn learn_cuts(&mut self, table: &TableDefinition, by: Dot) {
+    fn learn_cuts(&mut self, table: &TableDefinition, by: Dot) {
         self.cuts.holders.insert(table.id, table.reign.holder);
         for end in table.reign.ends.iter().filter(|end| end.cut.is_some()) {
             if self.cuts.ends.contains_key(&(table.id, end.epoch)) {
@@ -56,15 +102,25 @@ impl Oracle {
         })
     }
 
+    /// Returns true if a write that had lost a copy was voided while a member ran an earlier release.
+    pub(crate) fn has_unguarded_cut(&self) -> bool {
+        let mut cuts = self.dropped_copies.iter().filter_map(|dot| self.cut_of(dot));
+        cuts.any(|by| self.cuts.unguarded.contains(&by))
+    }
+
     /// Returns true if the change `dot` is void.
     pub(super) fn is_void(&self, dot: &Dot) -> bool {
-        let index = usize::try_from(dot.seq - 1).unwrap_or(usize::MAX);
-        let known = self.streams.get(&dot.replica).and_then(|stream| stream.get(index));
-        known.is_some_and(|known| self.cuts.voided_by(&known.change).is_some())
+        self.cut_of(dot).is_some()
+    }
+
+    /// Returns the change that has voided the change `dot`, if one has.
+    fn cut_of(&self, dot: &Dot) -> Option<Dot> {
+        let index = usize::try_from(dot.seq - 1).ok()?;
+        self.cuts.voided_by(&self.streams.get(&dot.replica)?.get(index)?.change)
     }
 
     /// Returns the model of `item` for a region that has applied void writes to it, and not their cuts.
-    pub(super) fn before_cuts(&self, item: &ItemKey, seen: &VersionVector) -> Option<ModelItem> {
+    pub(crate) fn before_cuts(&self, item: &ItemKey, seen: &VersionVector) -> Option<ModelItem> {
         self.cuts.items.get(item)?;
         let mut changes = self.changes_of(item);
         changes.retain(|(change, _)| {

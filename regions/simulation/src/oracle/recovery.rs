@@ -64,11 +64,20 @@ impl Oracle {
         self.record_applied(region, change, bytes)
     }
 
+    /// Returns true if a `sync` or `semi_sync` write had reached a follower, lost a copy, and is now void or lost.
+    pub(crate) fn has_undone_copied_write(&self) -> bool {
+        self.dropped_copies.iter().any(|dot| self.is_void(dot) || self.once_lost.contains(dot))
+    }
+
     fn drop_holder(&mut self, region: RegionIndex, dot: Dot) {
         let Some(stream) = self.streams.get_mut(&dot.replica) else { return };
         let index = usize::try_from(dot.seq - 1).unwrap_or(usize::MAX);
         let Some(known) = stream.get_mut(index) else { return };
         known.holders.remove(&region);
+        if known.has_spread && known.change.tentative.is_some() {
+            self.dropped_copies.insert(dot);
+        }
+        let mut lost = Vec::new();
         // A stream is lost from its end, because a holder of a change holds all earlier ones.
         while let Some(last) = stream.last()
             && last.holders.is_empty()
@@ -88,6 +97,10 @@ impl Oracle {
                 }
             }
             self.lost_changes.extend(stream.pop().map(|known| (dot, known)));
+            lost.push(dot);
+        }
+        for dot in lost {
+            self.forget_reign(dot);
         }
     }
 }

@@ -11,11 +11,6 @@ use crate::Random;
 use crate::network::RegionIndex;
 
 impl WorldPlan {
-    /// Decides on tiny thresholds. A separate generator draws them, so that the seed keeps its faults.
-    pub(super) fn draw_thresholds(&mut self) {
-        self.has_tiny_thresholds = Random::new(self.seed ^ 0x9a6e_0f7a).one_in(2);
-    }
-
     /// Returns the size of a region's pages, from which all thresholds of large items follow.
     pub(crate) fn page_bytes(&self, region: RegionIndex) -> usize {
         const SIZES: [usize; 3] = [2, 8, OverlayOptions::PAGE_BYTES];

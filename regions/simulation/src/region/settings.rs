@@ -16,8 +16,6 @@ use crate::versions::FRAME_BYTES_MAX;
 /// The cluster id of every world.
 pub(crate) const CLUSTER: &str = "simulated";
 
-/// The heartbeats between two proposals to collect tombstones.
-const COLLECTED_EVERY_HEARTBEATS: u64 = 5;
 /// The state file keeps few runs, so that worlds reach the limit.
 const RUNS: usize = 3;
 
@@ -40,13 +38,14 @@ pub(crate) fn settings(env: &WorldEnv, region: RegionId) -> Settings {
     settings.cluster.witnesses = witness.into_iter().collect();
     settings.cluster.joins = env.joined_regions.contains(&region);
     settings.leader.clock_skew_max = ms(tuning.clock_skew_ms_max);
-    settings.items.removals_forgotten_every = ms(COLLECTED_EVERY_HEARTBEATS * tuning.heartbeat_ms);
+    settings.items.removals_forgotten_every =
+        ms(tuning.collection_heartbeats * tuning.heartbeat_ms);
     // The oracle keeps every conflict, and a long world of one key exceeds the default.
     settings.items.conflicts_max = 1_000;
     settings.journal.segment_bytes = tuning.segment_bytes;
     settings.journal.journal_bytes_max = tuning.journal_bytes_max;
     settings.changes.bytes_max =
-        Some(if env.plan.has_application { tuning.journal_bytes_max } else { 0 });
+        Some(if env.plan.workload.is_application() { tuning.journal_bytes_max } else { 0 });
     settings.backup.archive_interval = ms(env.plan.archive_every_ms.unwrap_or(0));
     settings.overlay.seal_bytes = tuning.seal_bytes;
     settings.overlay.sealed_layers_max = tuning.sealed_layers_max;

@@ -1,13 +1,13 @@
 //! These scenarios run the application, whose bank has a home, or Redis clients.
 
 use super::Scenario;
-use super::Step::{CutOffHome, Expect, Inject, Mend, Ready, Wait};
+use super::Step::{CutOffHome, Expect, Inject, Mend, PutBackWithoutHome, Ready, Wait};
 use crate::coverage::{FaultKind as F, PathKind as P};
-use crate::plan::WorldPlan;
+use crate::plan::{Workload, WorldPlan};
 
 /// Runs the workload for that time.
 pub(super) fn workload(plan: &mut WorldPlan, run_ms: u64) {
-    (plan.has_strategies, plan.has_application, plan.run_ms) = (true, true, run_ms);
+    (plan.workload, plan.run_ms) = (Workload::Application, run_ms);
 }
 
 #[rustfmt::skip]
@@ -22,6 +22,19 @@ pub(super) const ALL: &[Scenario] = &[
         ],
     },
     Scenario {
+        name: "followers put back while their home is down",
+        regions: 3,
+        // The failover first waits 15 s for the home.
+        tune: |plan| {
+            workload(plan, 28_000);
+            plan.tuning.collection_heartbeats = 100_000;
+        },
+        steps: &[
+            Ready, Inject(F::PutBackDuringOutage, 0), Wait(2_000), PutBackWithoutHome,
+            Expect(&[], &[P::FailoverSeen, P::VoidedReplaced]),
+        ],
+    },
+    Scenario {
         name: "leases that are renewed late",
         regions: 3,
         tune: |plan| workload(plan, 12_000),
@@ -32,7 +45,7 @@ pub(super) const ALL: &[Scenario] = &[
         regions: 3,
         tune: |plan| {
             workload(plan, 16_000);
-            plan.has_only_redis = true;
+            plan.workload = Workload::Redis;
         },
         // Slow links let a region lag behind the home, and still reach it.
         steps: &[

@@ -7,6 +7,7 @@ use super::Step::{
 };
 use super::{SILENCE, Scenario, short_logs};
 use crate::coverage::{FaultKind as F, PathKind as P};
+use crate::plan::Workload;
 
 #[rustfmt::skip]
 pub(super) const ALL: &[Scenario] = &[
@@ -53,7 +54,7 @@ pub(super) const ALL: &[Scenario] = &[
         regions: 3,
         tune: |plan| {
             super::application::workload(plan, 9_000);
-            plan.has_only_redis = true;
+            plan.workload = Workload::Redis;
             plan.has_databases = true;
             plan.has_tiny_thresholds = true;
         },

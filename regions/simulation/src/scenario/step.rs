@@ -28,6 +28,8 @@ pub(crate) enum Step {
     Cut(RegionIndex, RegionIndex),
     /// Cuts off the home of a table that fails over by itself.
     CutOffHome,
+    /// Keeps that home down until the world heals, and puts back the copies of the other regions.
+    PutBackWithoutHome,
     /// Ends the faults of all links, disks and clocks.
     Mend,
     /// Cuts every frame short from now on, or no longer.

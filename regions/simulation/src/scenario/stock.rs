@@ -3,11 +3,11 @@
 use super::Scenario;
 use super::Step::{Copy, Exchange, Expect, Inject, Mend, Open, PutBack, Ready, Wait};
 use crate::coverage::{FaultKind as F, PathKind as P};
-use crate::plan::WorldPlan;
+use crate::plan::{Workload, WorldPlan};
 
 /// Runs the workload for that time.
 fn workload(plan: &mut WorldPlan, run_ms: u64) {
-    (plan.has_strategies, plan.has_application, plan.stock_w) = (true, true, Some(1));
+    plan.workload = Workload::Stock;
     (plan.run_ms, plan.clients_per_region) = (run_ms, 2);
 }
 
@@ -48,7 +48,7 @@ pub(super) const ALL: &[Scenario] = &[
         regions: 2,
         tune: |plan| {
             workload(plan, 20_000);
-            (plan.devices_w, plan.faults) = (plan.stock_w.take(), vec![F::HistoryForked]);
+            (plan.workload, plan.faults) = (Workload::Devices, vec![F::HistoryForked]);
         },
         // The peer collects attachments that the copy's edits have kept.
         steps: &[

@@ -3,11 +3,11 @@
 use super::Step::{CutOffHome, Expect, FillDisk, Inject, Mend, Ready, Until, Wait};
 use super::{Scenario, short_logs};
 use crate::coverage::{FaultKind as F, PathKind as P};
-use crate::plan::WorldPlan;
+use crate::plan::{Workload, WorldPlan};
 
 /// Runs the workload for that time.
 fn workload(plan: &mut WorldPlan, run_ms: u64) {
-    (plan.has_strategies, plan.run_ms, plan.clients_per_region) = (true, run_ms, 2);
+    (plan.workload, plan.run_ms, plan.clients_per_region) = (Workload::Strategies, run_ms, 2);
 }
 
 fn with_witness(plan: &mut WorldPlan) {

@@ -69,15 +69,25 @@ impl<'a> TimelineClient<'a> {
         let items: Vec<_> = workload.timelines.borrow().keys().copied().collect();
         for &table in tables {
             while !self.put((table, u64::MAX)).await {
+                self.leave_removed_region().await;
                 workload.wait_to_retry(table.name(), region).await?;
             }
         }
         for item in items.into_iter().skip(region).step_by(workload.plan.regions) {
             while self.read(item).await.is_none() {
+                self.leave_removed_region().await;
                 workload.wait_to_retry(item.0.name(), region).await?;
             }
         }
         Ok(())
+    }
+
+    /// Turns to a member, if the client's region is none.
+    async fn leave_removed_region(&mut self) {
+        let members = self.workload.survey().await.members;
+        if !members.contains(&self.region) {
+            self.region = self.random.pick(members);
+        }
     }
 
     async fn call(&mut self, item: WorkloadKey) {

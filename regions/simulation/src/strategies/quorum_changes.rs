@@ -14,7 +14,7 @@ use super::StrategiesWorkload;
 use super::operator::call;
 use super::table::WorkloadTable;
 use crate::Random;
-use crate::coverage::{FaultKind, PathKind};
+use crate::coverage::PathKind;
 use crate::request::{ClientOperation, SimulatedReply};
 use crate::timeline::{KeyAction, KeyTimeline, TimedCall};
 
@@ -40,7 +40,7 @@ impl<'a> QuorumChanges<'a> {
             matches!(table, WorkloadTable::Quorum | WorkloadTable::QuorumCounter)
         };
         let is_directed = plan.weakening.is_some() || plan.scenario.is_some();
-        if is_directed || plan.allows(FaultKind::RegionAdded) || self.random.one_in(2) {
+        if is_directed || plan.changes_members() || self.random.one_in(2) {
             return;
         }
         self.table = tables.iter().copied().find(has_quorum);

@@ -9,9 +9,9 @@ use tombolo_resolvers::ResolverKind;
 
 use super::Weakening;
 use crate::Random;
-use crate::coverage::FaultKind;
 use crate::invariant::{Invariant, Violation};
 use crate::plan::WorldPlan;
+use crate::survey::Incidents;
 use crate::timeline::KeyTimeline;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,7 +48,7 @@ impl WorkloadTable {
             }
             None => {
                 // An `async` write does not outlive the disk of its home.
-                let is_planned = !plan.allows(FaultKind::DirectoryLost) && random.one_in(3);
+                let is_planned = !plan.may_lose_data() && random.one_in(3);
                 let failover =
                     random.pick([Self::Failover, Self::Failover, Self::FailoverImmutable]);
                 vec![
@@ -165,6 +165,15 @@ impl WorkloadTable {
         }
     }
 
+    /// Returns true if the fault model withdraws the table's promise after these incidents.
+    pub(super) fn is_excused(self, incidents: Incidents) -> bool {
+        match self {
+            // A region that has forgotten a write no longer overlaps with those that have it.
+            Self::Quorum | Self::QuorumCounter | Self::Claims => incidents.has_lost_copies,
+            _ => incidents.has_undone_confirmed_write,
+        }
+    }
+
     /// Checks the calls on one key against the promise.
     pub(super) fn check(self, key: u64, timeline: &KeyTimeline) -> Result<(), Violation> {
         let (invariant, checked) = match self {
@@ -184,7 +193,7 @@ impl WorkloadTable {
 fn any_quorum(plan: &WorldPlan, random: &mut Random) -> Quorum {
     let n = plan.regions;
     // A write with one copy does not outlive a disk.
-    let fewest = if plan.allows(FaultKind::DirectoryLost) { 2 } else { 1 };
+    let fewest = if plan.may_lose_data() { 2 } else { 1 };
     let w = random.pick([fewest, 2, n / 2 + 1, n]);
     let (w, r) =
         if plan.weakening == Some(Weakening::SmallQuorums) { (n - 1, 1) } else { (w, n - w + 1) };

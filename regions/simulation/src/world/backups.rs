@@ -35,7 +35,7 @@ impl World {
         let copied = self.backups.remove(&region);
         let copied = copied.and_then(|copied| self.usable(region, copied));
         let Some((backup, fork_points)) = copied else { return };
-        if self.may_lose_membership(region) {
+        if self.must_keep_disk(region) {
             return;
         }
         self.erase_directory(region, true);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{CollectFew as _, RegionId};
 use tombolo_replication::{Catalog, ItemKey};
-use tombolo_resolvers::{Resolver, VisibleItem};
+use tombolo_resolvers::{Resolver, ResolverKind, VisibleItem};
 use tombolo_storage::{StorageError, View};
 
 use super::World;
@@ -64,9 +64,12 @@ impl World {
 
     fn check_items(&self, name: RegionId, view: &View) -> Vec<ItemViolation> {
         let items = self.env.oracle.items();
-        items
-            .flat_map(|(key, item, kind)| check_item(name, view, (key, item, kind.resolver())))
-            .collect()
+        let check = |(key, item, kind): (_, _, ResolverKind)| {
+            // A removed region never gets a later cut.
+            let before_cuts = self.env.oracle.before_cuts(key, view.vector());
+            check_item(name, view, (key, before_cuts.as_ref().unwrap_or(item), kind.resolver()))
+        };
+        items.flat_map(check).collect()
     }
 
     /// Records coverage if any member keeps a conflict.

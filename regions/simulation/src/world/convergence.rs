@@ -10,7 +10,7 @@ use crate::invariant::{Invariant, Violation};
 use crate::network::{NetworkConditions, RegionIndex};
 use crate::region::SimulatedRegion;
 use crate::scheduled_event::ScheduledEvent;
-use crate::versions::{BOTH, is_newer};
+use crate::versions::{BOTH, OLDER};
 
 /// The baseline of the idle check, taken once all regions are equal.
 #[derive(Clone, Debug)]
@@ -53,16 +53,8 @@ impl World {
                 // The region may not notice the crash until it writes.
                 self.end_process(from, false);
             }
-            if self.env.plan.allows(FaultKind::ProcessUpgraded)
-                && !is_newer(self.regions[from].protocols)
-            {
-                // Finish the rolling upgrade.
-                self.regions[from].protocols = BOTH;
-                if self.regions[from].open().is_some() {
-                    self.restart_gracefully(from);
-                } else {
-                    self.end_process(from, false);
-                }
+            if self.promotion.is_none() {
+                self.finish_upgrade(from);
             }
             let restart = ScheduledEvent::Restart(self.regions[from].process());
             self.env.queue.schedule(self.env.now_us + 1_000, restart);
@@ -70,6 +62,23 @@ impl World {
         // Frames that waited at a cut leave only now, and every link takes less than a second.
         let last_us = self.handles.wire.with(|state| state.network.last_arrival_us());
         self.arrived_us = last_us.max(self.env.now_us) + 1_000_000;
+    }
+
+    /// Restarts `region` on the version that all have in the end, unless it runs that.
+    pub(super) fn finish_upgrade(&mut self, region: RegionIndex) {
+        let protocols = self.regions[region].protocols;
+        let last = if self.env.plan.allows(FaultKind::ProcessUpgraded) { BOTH } else { OLDER };
+        if protocols.max >= last.max {
+            return;
+        }
+        self.regions[region].protocols = last;
+        if self.regions[region].open().is_some() {
+            self.restart_gracefully(region);
+        } else {
+            self.end_process(region, false);
+            let restart = ScheduledEvent::Restart(self.regions[region].process());
+            self.env.queue.schedule(self.env.now_us + 1_000, restart);
+        }
     }
 
     /// Advances the final checks. Returns true when the world is finished.
@@ -81,8 +90,11 @@ impl World {
         // Frames on a slowed link may arrive long after healing.
         let deadline_us = (plan.run_ms * 1_000).max(self.arrived_us) + plan.settle_ms_max * 1_000;
         if self.env.now_us > deadline_us {
-            let detail = self.describe_regions();
-            self.env.violations.push(Invariant::I2.violated(detail));
+            let violation = match self.table_without_home().filter(|_| self.are_equal()) {
+                Some(detail) => Invariant::Available.violated(detail),
+                None => Invariant::I2.violated(self.describe_regions()),
+            };
+            self.env.violations.push(violation);
             return true;
         }
         // Poll only at intervals.
@@ -96,7 +108,7 @@ impl World {
         match self.idle_baseline.clone() {
             None => {
                 let now_us = self.env.now_us;
-                if !self.are_equal() {
+                if !self.are_equal() || self.table_without_home().is_some() {
                     self.equal_since_us = None;
                 } else if *self.equal_since_us.get_or_insert(now_us) + IDLE_DELAY_US <= now_us {
                     let since_us = now_us;
@@ -138,6 +150,15 @@ impl World {
                 self.start_verification()
             }
         }
+    }
+
+    /// Describes a leader-follower table whose reign no running member holds, if there is one.
+    fn table_without_home(&self) -> Option<String> {
+        let view = self.members().find_map(SimulatedRegion::view)?;
+        let running = || self.members().filter_map(SimulatedRegion::open);
+        let mut led = view.catalog().iter().filter(|it| it.shape.strategy.home().is_some());
+        let table = led.find(|it| !running().any(|home| it.reign.is_held_by(home.replica())))?;
+        Some(format!("table {} has no serving home: {:?}", table.name, table.reign))
     }
 
     /// Returns the regions in the latest membership.

@@ -105,13 +105,14 @@ impl World {
 
     /// Restores a database's copy, under a running holder or after its end.
     pub(super) fn roll_database_back(&mut self, region: RegionIndex) {
-        let is_allowed = !self.healed && !self.may_lose_membership(region);
+        let is_allowed = !self.healed && !self.must_keep_disk(region);
         let victim = &mut self.regions[region];
         let Some(nodes) = &mut victim.nodes else { return };
         let Some(copy) = nodes.copy.take().filter(|_| is_allowed) else { return };
         nodes.end_frozen();
         nodes.database.restore(&copy);
         victim.disk_is_excused = true;
+        self.incidents.has_lost_copies = true;
         if victim.open().is_none() || self.env.random.one_in(2) {
             self.end_process(region, false);
             self.restart_later(region);

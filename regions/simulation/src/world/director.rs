@@ -85,6 +85,10 @@ impl World {
                 return home
                     .is_some_and(|home| self.inject_and_count(FaultKind::RegionCutOff, home));
             }
+            Step::PutBackWithoutHome => {
+                let Some(home) = self.home_with_failover() else { return false };
+                self.put_back_during_outage(home);
+            }
             Step::Mend => self.mend(),
             Step::Truncate(is_on) => self.handles.wire.with(|state| {
                 state.network.conditions.truncate_one_in = u64::from(is_on);
@@ -140,7 +144,7 @@ impl World {
         is_defined && self.is_whole()
     }
 
-    fn home_with_failover(&self) -> Option<RegionIndex> {
+    pub(super) fn home_with_failover(&self) -> Option<RegionIndex> {
         let view = self.regions[0].view()?;
         view.catalog().iter().find_map(|table| match &table.shape.strategy {
             Strategy::LeaderFollower(led) => led.failover_after_ms.and(self.env.index_of(led.home)),

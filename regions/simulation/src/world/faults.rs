@@ -45,7 +45,7 @@ impl World {
 
     /// Injects a random fault, unless the world has healed.
     pub(super) fn inject_random_fault(&mut self) {
-        if self.healed || self.env.plan.outage.is_some() || self.env.plan.has_failovers {
+        if self.healed || self.env.plan.workload.drives_faults() {
             return;
         }
         let in_us = self.next_fault_in_us();
@@ -57,12 +57,9 @@ impl World {
         }
         let fault: FaultKind = self.env.random.pick(faults);
         let region = self.any_region();
-        // Two copies survive the loss of only one disk, and a promotion keeps all other faults away.
-        let is_single = matches!(
-            fault,
-            FaultKind::DirectoryLost | FaultKind::PeersDown | FaultKind::OthersDown
-        );
-        if self.inject_and_count(fault, region) && self.env.plan.has_strategies && is_single {
+        // A promotion keeps all other faults away.
+        let is_single = matches!(fault, FaultKind::PeersDown | FaultKind::OthersDown);
+        if self.inject_and_count(fault, region) && is_single {
             self.env.plan.faults.retain(|other| *other != fault);
         }
         if self.env.plan.allows(FaultKind::RowSetBack) && self.env.random.one_in(3) {
@@ -90,6 +87,7 @@ impl World {
         let is_up = self.regions[region].open().is_some();
         let alone = self.regions.len() == 1;
         match fault {
+            _ if fault.needs_files() && self.env.plan.has_database(region) => return false,
             FaultKind::ProcessKilled | FaultKind::PowerCut => {
                 if matches!(self.regions[region].state, ProcessState::Down) {
                     return false;
@@ -150,10 +148,7 @@ impl World {
             FaultKind::StartedTwice if !alone => return self.start_duplicate(region),
             FaultKind::HistoryForked if is_up && !alone => return self.isolate_for_fork(region),
             FaultKind::ChangeForged if !alone => return self.ship_forged_change(region),
-            FaultKind::DirectoryLost if !alone && !self.may_lose_membership(region) => {
-                if self.env.oracle.has_only_copy(self.regions[region].name) {
-                    return false;
-                }
+            FaultKind::DirectoryLost if !alone && !self.must_keep_disk(region) => {
                 self.erase_directory(region, true);
             }
             FaultKind::ClockSkewed
@@ -189,6 +184,7 @@ impl World {
             FaultKind::PeersDown | FaultKind::OthersDown => {
                 return self.begin_promotion(region, fault == FaultKind::OthersDown);
             }
+            FaultKind::PutBackDuringOutage => return self.copy_before_outage(region),
             FaultKind::RegionAdded => return self.add_new_region(),
             FaultKind::RegionReturned => return self.add_removed_region(),
             FaultKind::LinkCut
@@ -218,7 +214,8 @@ impl World {
         let protocols = match self.regions[region].protocols {
             protocols if is_earlier(protocols) => OLDER,
             OLDER => BOTH,
-            BOTH => NEWER_ONLY,
+            // The witness keeps its version.
+            BOTH if self.witness.is_none() => NEWER_ONLY,
             _ => return false,
         };
         self.regions[region].protocols = protocols;
@@ -237,6 +234,7 @@ impl World {
             _ => clock.drift_ppm = by(random, 400) - 200,
         }
         self.regions[region].hardware.clock.set(clock);
+        self.incidents.has_wrong_clock |= fault != FaultKind::ClockDrifted;
         self.schedule_follow_up(2_000, 20_000, FaultFollowUp::Clock { region });
     }
 
@@ -366,6 +364,7 @@ impl World {
                 follow_up,
                 FaultFollowUp::PowerCut { .. }
                     | FaultFollowUp::Image { .. }
+                    | FaultFollowUp::Outage { .. }
                     | FaultFollowUp::Before { .. }
                     | FaultFollowUp::Backup { .. }
             )
@@ -410,6 +409,8 @@ impl World {
             FaultFollowUp::Backup { region } => self.restore_backup(region),
             FaultFollowUp::Before { region } => self.roll_back(region),
             FaultFollowUp::Image { region } => self.restore_directory(region),
+            FaultFollowUp::Outage { region } => self.put_back_during_outage(region),
+            FaultFollowUp::Return { region } => self.let_start(region),
             FaultFollowUp::DatabaseCopy { region } => self.roll_database_back(region),
             FaultFollowUp::FrozenHolderKill(process) => _ = self.end_frozen(process),
             FaultFollowUp::Takeover(process) => self.take_over(process),

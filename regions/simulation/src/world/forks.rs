@@ -28,7 +28,7 @@ use crate::scheduled_event::{FaultFollowUp, ScheduledEvent};
 impl World {
     /// Copies and isolates `region`, so that no peer sees its next writes. Always returns false.
     pub(super) fn isolate_for_fork(&mut self, region: RegionIndex) -> bool {
-        if self.images[region].is_none() && !self.may_lose_membership(region) {
+        if self.images[region].is_none() && !self.must_keep_disk(region) {
             self.copy_directory(region);
             for other in (0..self.regions.len()).filter(|other| *other != region) {
                 self.cut_both_ways(region, other);
@@ -49,7 +49,7 @@ impl World {
         }
         let Some(before) = self.images[region].take() else { return };
         let is_up = self.regions[region].open().is_some();
-        if is_up && !self.may_lose_membership(region) {
+        if is_up && !self.must_keep_disk(region) {
             let Some((image, fork_points)) = self.usable(region, before) else { return };
             self.copy_directory(region);
             self.restore_image(region, &image);

@@ -37,6 +37,7 @@ impl World {
         self.images.push(None);
         self.env.names.push(name);
         self.env.oracle.add_region(name);
+        self.schedule_archiver(index);
         self.set_up(name);
         self.request_addition(name)
     }
@@ -72,10 +73,23 @@ impl World {
         !is_active && disk.used_bytes() == 0
     }
 
+    /// Returns true if the cluster could not recover by itself once `region` loses data.
+    pub(super) fn must_keep_disk(&self, region: RegionIndex) -> bool {
+        // Such a region votes again once it has heard every member. Beside one that never starts, it never does.
+        let has_lost_vote = |other: &SimulatedRegion| {
+            let has_lost_data =
+                other.disk_is_excused || self.regions_with_lost_data.contains(&other.index);
+            other.index != region && has_lost_data
+        };
+        let is_last_majority =
+            self.env.plan.absent_region.is_some() && self.regions.iter().any(has_lost_vote);
+        is_last_majority || self.may_lose_membership(region)
+    }
+
     /// Returns true if losing the disk of `region` could lose the membership list. Added regions would then
     /// look like strangers, and operators would have to start over. So after a membership change, all other
     /// members must hold the list safely. Those that are down or whose disk has lied may restart without it.
-    pub(super) fn may_lose_membership(&self, region: RegionIndex) -> bool {
+    fn may_lose_membership(&self, region: RegionIndex) -> bool {
         let is_sure = |other: &SimulatedRegion| {
             let may_lose = other.disk_has_lied || other.disk_may_be_damaged;
             let knows = self.env.oracle.has_latest_membership(other.index) == Some(true);
@@ -136,7 +150,7 @@ impl World {
     /// Adds a client for a region whose addition all members have confirmed.
     pub(super) fn on_region_added(&mut self, region: RegionId) {
         let Some(region) = self.env.index_of(region) else { return };
-        if self.env.plan.has_strategies {
+        if self.env.plan.workload.is_task() {
             return;
         }
         let client = self.clients.len();

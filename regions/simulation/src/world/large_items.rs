@@ -33,7 +33,10 @@ impl World {
                 env.record_path(path);
             }
         }
-        if env.plan.has_tiny_thresholds && env.plan.has_application && has_clearing(payload) {
+        if env.plan.has_tiny_thresholds
+            && env.plan.workload.is_application()
+            && has_clearing(payload)
+        {
             env.record_path(PathKind::RedisCleared);
         }
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_region::StartError;
+use tombolo_replication::StartRecord;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{Identity, OpenMode, Removal, Store};
 
@@ -60,11 +61,11 @@ impl World {
     }
 
     pub(super) fn end_process(&mut self, region: RegionIndex, is_power_cut: bool) {
-        // A power cut loses the data that the disk lied about. Skip it if `may_lose_membership` holds.
-        let is_power_cut = is_power_cut
-            && !(self.regions[region].disk_has_lied && self.may_lose_membership(region));
+        // A power cut loses the data that the disk lied about. Skip it if `must_keep_disk` holds.
+        let is_power_cut =
+            is_power_cut && !(self.regions[region].disk_has_lied && self.must_keep_disk(region));
         self.disturb();
-        let Self { regions, env, handles, .. } = self;
+        let Self { regions, env, handles, incidents, .. } = self;
         let ending = &mut regions[region];
         let running = replace(&mut ending.state, ProcessState::Down);
         count_work(env, &running);
@@ -83,6 +84,7 @@ impl World {
             let has_lied = take(&mut ending.disk_has_lied);
             ending.disk_is_excused |= has_lied;
             ending.disk_may_be_damaged |= has_lied;
+            incidents.has_lost_copies |= has_lied;
             ending.disk.power_cut();
         } else {
             ending.disk.process_end();
@@ -152,7 +154,7 @@ impl World {
         if self.regions[region].disk_is_excused {
             self.recorder.record_data_loss(self.regions[region].name);
             self.record_data_loss(region);
-            self.regions_with_lost_data.insert(region);
+            self.note_data_loss(region);
         }
         if self.has_forked(region) {
             self.forked_starts.insert(region);
@@ -161,6 +163,8 @@ impl World {
         }
         if !self.healed
             && self.env.plan.allows(FaultKind::CrashInRecovery)
+            && !self.env.plan.has_database(region)
+            && self.promotion.is_none()
             && self.regions[region].generation > 0
             && self.env.random.one_in(4)
         {
@@ -222,6 +226,9 @@ impl World {
         let journal = opened.region.maintenance().journal().clone();
         let view = opened.region.data().view();
         starting.state = ProcessState::Open(machine, opened);
+        self.incidents.has_unrecorded_start |= excused
+            && !view.vector().is_empty()
+            && !view.catalog().gate().allows(StartRecord::PROTOCOL_MIN);
         if self.forked_starts.remove(&region) && self.has_forked(region) {
             // Too few peers were reachable to detect the fork. The operator notices it before any write.
             return self.recover_fork(region);

@@ -59,7 +59,11 @@ enum PromotionPhase {
 impl World {
     /// Begins a promotion of `survivor`. The other regions go down, and the witness if it `fails_too`.
     pub(super) fn begin_promotion(&mut self, survivor: RegionIndex, fails_too: bool) -> bool {
-        if self.promotion.is_some() || self.workload.is_none() {
+        let is_troubled = self.has_pending_copy()
+            || !self.kept_down.is_empty()
+            || !self.forks.is_empty()
+            || (0..self.regions.len()).any(|region| self.has_duplicate(region));
+        if self.promotion.is_some() || self.workload.is_none() || is_troubled {
             return false;
         }
         self.calm_network();
@@ -82,12 +86,14 @@ impl World {
         let Some(mut promotion) = self.promotion.take() else { return };
         let before = promotion.phase.clone();
         match &before {
-            PromotionPhase::Mending if self.healed => return,
+            PromotionPhase::Mending if self.healed => return self.end_promotion(),
             PromotionPhase::Mending => self.take_down(&mut promotion),
             PromotionPhase::Promoting(_) => {}
             PromotionPhase::Defining(table) => self.define_on_survivor(&mut promotion, table),
             PromotionPhase::Returning => {
-                let Some(site) = promotion.others.last().copied() else { return };
+                let Some(site) = promotion.others.last().copied() else {
+                    return self.end_promotion();
+                };
                 self.let_start(site);
                 let leader =
                     |site| self.agreement_of(site).and_then(|it| Some((it.leader?, it.term)));
@@ -105,6 +111,13 @@ impl World {
         }
         self.promotion = Some(promotion);
         self.env.queue.schedule(self.env.now_us + POLL_US, ScheduledEvent::Promotion);
+    }
+
+    /// Finishes the upgrade, which has waited if the world healed meanwhile.
+    fn end_promotion(&mut self) {
+        if self.healed {
+            (0..self.regions.len()).for_each(|region| self.finish_upgrade(region));
+        }
     }
 
     fn agreement_of(&self, site: RegionIndex) -> Option<AgreementReport> {

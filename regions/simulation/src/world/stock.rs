@@ -52,7 +52,12 @@ impl World {
     }
 
     pub(super) fn survey(&mut self) -> WorldSurvey {
-        let mut survey = WorldSurvey { regions: self.regions.len(), ..WorldSurvey::default() };
+        let mut survey = WorldSurvey {
+            regions: self.regions.len(),
+            members: self.members().map(|member| member.index).collect(),
+            incidents: self.incidents(),
+            ..WorldSurvey::default()
+        };
         if !self.healed {
             return survey;
         }
@@ -60,7 +65,6 @@ impl World {
         survey.status = self.describe_regions();
         let Some(vector) = self.applied().filter(|_| self.are_equal()) else { return survey };
         for member in self.members() {
-            survey.members.push(member.index);
             let listed = member.open().into_iter().flat_map(|open| open.escrow().deficits().listed);
             survey.deficits.extend(listed.map(|it| ((member.index, it.key), it.amount)));
         }

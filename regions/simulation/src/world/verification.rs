@@ -194,7 +194,8 @@ impl World {
     /// Erases or rolls back random rows of one member.
     fn damage_rows(&mut self) {
         let region = self.any_member();
-        let Some(view) = self.regions[region].view() else { return };
+        let view = self.regions[region].view().filter(|_| !self.env.plan.has_database(region));
+        let Some(view) = view else { return };
         let mut rows: Vec<SavedRow> = Vec::new();
         let one_in = 1 + self.env.random.below(4);
         for (item, ..) in self.env.oracle.items() {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use tokio::sync::oneshot::Sender;
+use tombolo_replication::Consistency;
 
 use super::World;
 use crate::network::RegionIndex;
@@ -27,7 +28,7 @@ impl World {
             self.handles.events.clone(),
         );
         self.handles.tasks.spawn_local(workload.run());
-        self.env.oracle.models_items = !self.env.plan.has_application;
+        self.env.oracle.models_items = !self.env.plan.workload.is_application();
         self.clients.clear();
         self.workload = Some(WorkloadReplies::new());
     }
@@ -42,10 +43,20 @@ impl World {
         let number = request.number;
         self.env.log(|| format!("request {number} goes to {name}: {:?}", request.kind));
         self.workload.get_or_insert_default().insert(number, client);
-        if self.is_promotion_near() && matches!(request.kind, ClientOperation::ClusterCommand(_)) {
+        let is_command = matches!(request.kind, ClientOperation::ClusterCommand(_));
+        let is_quorum = request.consistency == Consistency::Quorum;
+        if is_command && self.is_promotion_near() || is_quorum && self.has_missed_removal(region) {
             return self.on_workload_reply(number, SimulatedReply::Unreachable);
         }
         self.dispatch(region, request);
+    }
+
+    /// Returns true if `region` was removed and does not know that. The manual has its operator stop it, because it
+    /// still counts itself in a quorum.
+    fn has_missed_removal(&self, region: RegionIndex) -> bool {
+        let removed = &self.regions[region];
+        !self.env.oracle.members().contains(removed.name)
+            && removed.open().is_some_and(|open| open.cluster().is_member())
     }
 
     pub(super) fn on_workload_reply(&mut self, number: u64, reply: SimulatedReply) {

@@ -1,13 +1,13 @@
 //! Worlds with documents, transactions, expiry, indexes and the change feed keep their promises.
 
-use tombolo_simulation::{PathKind, WorldPlan, run};
+use tombolo_simulation::{PathKind, Workload, run};
 
-use crate::coverage::assert_worlds_hold;
+use crate::coverage::{assert_worlds_hold, plan_of};
 
 #[test]
 fn an_application_sees_whole_transactions_exact_indexes_and_every_change() {
     let small = |seed| {
-        let mut plan = WorldPlan::application(seed);
+        let mut plan = plan_of(&[Workload::Application], seed);
         plan.regions = 3;
         plan.run_ms = 20_000;
         plan
@@ -23,7 +23,7 @@ fn an_application_sees_whole_transactions_exact_indexes_and_every_change() {
 
 #[test]
 fn sessions_and_feed_positions_outlive_a_home_that_never_returns() {
-    let mut plan = WorldPlan::with_lost_home(1);
+    let mut plan = plan_of(&[Workload::LostHome], 1);
     (plan.regions, plan.run_ms) = (3, 12_000);
     let outcome = run(&plan);
     assert_eq!(outcome.violation, None);
@@ -33,7 +33,7 @@ fn sessions_and_feed_positions_outlive_a_home_that_never_returns() {
 #[test]
 fn conflicts_of_idle_items_end_and_take_no_value_with_them() {
     let small = |seed| {
-        let mut plan = WorldPlan::with_pruning(seed);
+        let mut plan = plan_of(&[Workload::Pruning], seed);
         plan.regions = 3;
         plan.run_ms = 15_000;
         plan
@@ -44,7 +44,7 @@ fn conflicts_of_idle_items_end_and_take_no_value_with_them() {
 
 #[test]
 fn caches_end_within_their_bounds_and_know_their_sizes() {
-    let mut plan = WorldPlan::with_caches(1);
+    let mut plan = plan_of(&[Workload::Caches], 1);
     plan.regions = 3;
     plan.run_ms = 40_000;
     let outcome = run(&plan);

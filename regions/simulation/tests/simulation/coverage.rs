@@ -2,7 +2,12 @@
 
 use std::ops::Range;
 
-use tombolo_simulation::{Coverage, PathKind, WorldPlan, run};
+use tombolo_simulation::{Coverage, FixedChoices, PathKind, Workload, WorldPlan, run};
+
+/// Draws a world of one of the `workloads`.
+pub(crate) fn plan_of(workloads: &'static [Workload], seed: u64) -> WorldPlan {
+    WorldPlan::draw(seed, FixedChoices::of(workloads))
+}
 
 /// Asserts that each world keeps every invariant, and that they together reach the `goals`.
 pub(crate) fn assert_worlds_hold(

@@ -1,11 +1,11 @@
 //! Worlds whose clients keep replicas of their own lose nothing that was acknowledged.
 
-use tombolo_simulation::{PathKind, WorldPlan};
+use tombolo_simulation::{PathKind, Workload, WorldPlan};
 
-use crate::coverage::assert_worlds_hold;
+use crate::coverage::{assert_worlds_hold, plan_of};
 
 fn small(seed: u64) -> WorldPlan {
-    let mut plan = WorldPlan::devices(seed);
+    let mut plan = plan_of(&[Workload::Devices], seed);
     (plan.regions, plan.run_ms) = (3, 12_000);
     plan
 }

@@ -118,3 +118,8 @@ fn a_key_that_is_forgotten_once_it_is_on_disk_is_found() {
 fn a_start_id_that_is_repeated_is_found() {
     assert_found(Bug::StartIdRepeated, "a move to a copy and back");
 }
+
+#[test]
+fn a_region_that_serves_beyond_a_cut_is_found() {
+    assert_found(Bug::LowCutIgnored, "followers put back while their home is down");
+}

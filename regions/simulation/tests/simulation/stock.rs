@@ -1,11 +1,11 @@
 //! Worlds with bounded counters and a custom resolver keep their promises.
 
-use tombolo_simulation::{PathKind, WorldPlan};
+use tombolo_simulation::{PathKind, Workload, WorldPlan};
 
-use crate::coverage::assert_worlds_hold;
+use crate::coverage::{assert_worlds_hold, plan_of};
 
 fn small(seed: u64) -> WorldPlan {
-    let mut plan = WorldPlan::stock(seed);
+    let mut plan = plan_of(&[Workload::Stock], seed);
     (plan.regions, plan.run_ms) = (3, 15_000);
     plan
 }

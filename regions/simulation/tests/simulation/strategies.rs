@@ -1,6 +1,10 @@
 //! Worlds with homes, quorums and claims keep their promises, and their checks notice a weaker store.
 
-use tombolo_simulation::{FaultKind, Invariant, PathKind, Scenario, Weakening, WorldPlan, run};
+use tombolo_simulation::{
+    FaultKind, Invariant, PathKind, Scenario, Weakening, Workload, WorldPlan, run,
+};
+
+use crate::coverage::plan_of;
 
 const CUTS: &str = "each region cut off in turn";
 
@@ -17,7 +21,7 @@ fn assert_noticed(weakening: Weakening, scenario: &str, invariant: Invariant) {
 
 #[test]
 fn one_seed_gives_one_world_of_strategies() {
-    let mut plan = WorldPlan::strategies(1);
+    let mut plan = plan_of(&[Workload::Strategies], 1);
     (plan.regions, plan.run_ms) = (3, 20_000);
     let first = run(&plan);
     let second = run(&plan);
@@ -29,7 +33,9 @@ fn one_seed_gives_one_world_of_strategies() {
 #[test]
 fn the_tables_of_a_home_that_is_heard_but_cannot_write_serve_elsewhere() {
     for fault in WorldPlan::OUTAGES {
-        let mut plan = WorldPlan::outage(2, fault);
+        let mut plan = plan_of(&[Workload::Outage], 2);
+        plan.has_databases = false;
+        plan.set_outage(fault, 0);
         plan.regions = 3;
         let outcome = run(&plan);
         assert_eq!(outcome.violation, None, "{fault}");
@@ -69,7 +75,8 @@ fn claims_without_global_scope_are_granted_twice() {
 
 #[test]
 fn tables_serve_beside_an_added_region_that_never_starts() {
-    let mut plan = WorldPlan::with_absent_region(7);
+    let mut plans = (0..).map(|seed| plan_of(&[Workload::Strategies], seed));
+    let mut plan = plans.find(|plan| plan.absent_region.is_some()).unwrap();
     (plan.regions, plan.run_ms, plan.faults) = (3, 15_000, vec![FaultKind::ProcessKilled]);
     assert_eq!(run(&plan).violation, None);
 }

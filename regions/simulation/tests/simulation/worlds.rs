@@ -1,25 +1,28 @@
 //! These tests run a few worlds as `tombolo simulate` does. `ops/check worlds` runs many more.
 
 use tombolo_simulation::{
-    FaultKind, Mutant, PathKind, Scenario, WorldPlan, direct, known_seeds, run, shrink,
+    FaultKind, FixedChoices, Mutant, PathKind, Scenario, Workload, WorldPlan, direct, known_seeds,
+    run, shrink,
 };
+
+use crate::coverage::plan_of;
 
 #[test]
 fn one_seed_gives_one_world() {
     for seed in [1, 2, 3] {
-        let mut plan = WorldPlan::swarm(seed);
+        let mut plan = plan_of(&[Workload::Sessions], seed);
         plan.run_ms = 10_000;
         let first = run(&plan);
         let second = run(&plan);
         assert_eq!(first.trace, second.trace);
         assert_eq!((first.events, first.changes), (second.events, second.changes));
-        assert_ne!(first.trace, run(&WorldPlan::swarm(seed + 100)).trace);
+        assert_ne!(first.trace, run(&plan_of(&[Workload::Sessions], seed + 100)).trace);
     }
 }
 
 #[test]
 fn the_event_log_does_not_change_the_run() {
-    let mut plan = WorldPlan::swarm(4);
+    let mut plan = plan_of(&[Workload::Sessions], 4);
     let unlogged = run(&plan);
     plan.logs_events = true;
     let logged = run(&plan);
@@ -30,7 +33,8 @@ fn the_event_log_does_not_change_the_run() {
 #[test]
 fn every_invariant_holds_for_regression_seeds() {
     for seed in known_seeds().into_iter().take(3) {
-        assert_eq!(run(&WorldPlan::swarm(seed)).violation, None, "seed {seed}");
+        let plan = WorldPlan::draw(seed, FixedChoices::NONE);
+        assert_eq!(run(&plan).violation, None, "seed {seed}");
     }
 }
 
@@ -53,9 +57,11 @@ fn every_scenario_reaches_its_goal_and_breaks_nothing() {
 #[test]
 fn a_failing_world_is_made_smaller_and_still_fails() {
     let planted = |seed| {
-        let mut plan = WorldPlan::swarm(seed);
+        let mut plan = plan_of(&[Workload::Sessions], seed);
         plan.mutant = Some(Mutant::DroppedSync);
         plan.run_ms = 10_000;
+        plan.fault_every_ms = 2_000;
+        plan.faults = vec![FaultKind::PowerCut, FaultKind::LinkSlow];
         plan
     };
     let small = (0..400).filter(|seed| planted(*seed).regions == 2);

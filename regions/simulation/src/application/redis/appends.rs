@@ -74,7 +74,7 @@ impl<'a> Appends<'a> {
     /// Runs until the world heals. A loss of data would shift the positions, so such worlds run nothing.
     pub(super) async fn run(&self, seed: u64) -> Result<(), Violation> {
         let plan = &self.application.0.plan;
-        if plan.loses_data() {
+        if plan.may_lose_data() {
             return Ok(());
         }
         let mut random = Random::new(seed);

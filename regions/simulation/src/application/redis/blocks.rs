@@ -27,7 +27,7 @@ pub(super) struct Blocks<'a>(pub(super) Application<'a>);
 
 impl Blocks<'_> {
     fn databases(self) -> &'static [usize] {
-        if self.0.0.plan.loses_data() { &[MERGED] } else { &[MERGED, AT_HOME] }
+        if self.0.0.plan.may_lose_data() { &[MERGED] } else { &[MERGED, AT_HOME] }
     }
 
     /// Runs one client for each database and region, until the world heals.
@@ -82,7 +82,7 @@ impl Blocks<'_> {
                     ones.remove(&cleared);
                 }
             }
-            if self.0.0.plan.loses_data() {
+            if survey.regions_with_losses > 0 {
                 // A region that has lost a 1 does not clear it, and a peer may still bring it back.
                 for cleared in applied.iter().filter_map(|number| self.cleared_by(*number)) {
                     ones.remove(&cleared);

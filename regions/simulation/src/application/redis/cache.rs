@@ -68,9 +68,8 @@ impl Application<'_> {
     /// A world has a cache of each policy, unless `volatile-lru` would have to wait for its upgrade.
     fn policy_of(self, database: usize) -> EvictionPolicy {
         let plan = &self.0.plan;
-        // The seeds of random worlds with caches are ten apart.
         let is_volatile = !plan.begins_with_earlier_releases()
-            && (plan.seed / 10).is_multiple_of(2) == (database == MERGED);
+            && plan.seed.is_multiple_of(2) == (database == MERGED);
         if is_volatile { EvictionPolicy::Volatile } else { EvictionPolicy::AllKeys }
     }
 

@@ -67,7 +67,7 @@ impl<'a> Removals<'a> {
     }
 
     fn keys(&self) -> &'static [SharedKey] {
-        if self.application.0.plan.loses_data() {
+        if self.application.0.plan.may_lose_data() {
             &[HASH, LIST]
         } else {
             &[HASH, LIST, QUEUE, LOCK]

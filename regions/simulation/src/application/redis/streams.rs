@@ -42,7 +42,7 @@ impl<'a> StreamClients<'a> {
     }
 
     fn databases(&self) -> &'static [usize] {
-        if self.application.0.plan.loses_data() { &[MERGED] } else { &[MERGED, AT_HOME] }
+        if self.application.0.plan.may_lose_data() { &[MERGED] } else { &[MERGED, AT_HOME] }
     }
 
     /// Runs one client for each database and region, until the world heals.

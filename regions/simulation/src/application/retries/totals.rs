@@ -35,6 +35,10 @@ impl Retries<'_> {
     pub(super) async fn check_totals(&self, requests: &[KeyedRequest]) -> Result<(), Violation> {
         let workload = self.application.0;
         let survey = workload.wait_until_quiet().await?;
+        // A region that has lost its disk has lost its keys and its reports too.
+        if survey.regions_with_losses > 0 {
+            return Ok(());
+        }
         for _ in requests.iter().filter(|request| request.regions().len() > 1) {
             workload.record_path(PathKind::RetriedElsewhere);
         }

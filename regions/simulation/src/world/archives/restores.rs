@@ -181,7 +181,8 @@ impl World {
         if vector != expected && !self.regions_with_lost_data.contains(&region) {
             return broken(format!("it has {vector:?}, expected {expected:?}"));
         }
-        if !holding.is_damaged {
+        // The restore of a voided region serves nothing either.
+        if !holding.is_damaged && view.voided_after_ms().is_none() {
             self.check_shown(&view)?;
         }
         self.check_earlier_writes(archives, backups, &vector, &replayed.unheard, time_ms)?;

@@ -1,0 +1,42 @@
+//! A region stops serving if a failover has voided writes that it had committed. Its operator replaces the directory.
+//!
+//! The operator acts only on the record of that loss in a serving region. A world whose record is missing therefore
+//! never converges.
+
+use super::World;
+use crate::coverage::PathKind;
+use crate::invariant::Invariant;
+use crate::network::RegionIndex;
+use crate::region::SimulatedRegion;
+use crate::scheduled_event::ScheduledEvent;
+
+/// The interval at which the operator looks, in µs.
+const POLL_US: u64 = 1_000_000;
+
+impl World {
+    /// Replaces the directory of each voided region whose loss is on record, and looks again later.
+    pub(super) fn replace_voided_regions(&mut self) {
+        self.env.queue.schedule(self.env.now_us + POLL_US, ScheduledEvent::Inspection);
+        for region in 0..self.regions.len() {
+            let voided = self.regions[region].open().filter(|open| open.health().is_voided());
+            let view = voided.map(|open| open.data().view());
+            let Some(after_ms) = view.and_then(|view| view.voided_after_ms()) else { continue };
+            if !self.incidents().has_lost_copies {
+                let name = self.regions[region].name;
+                let detail = format!("a cut has voided committed writes of {name} without a cause");
+                return self.env.violations.push(Invariant::I1.violated(detail));
+            }
+            if self.is_on_record(region, after_ms) && self.promotion.is_none() {
+                self.env.record_path(PathKind::VoidedReplaced);
+                self.erase_directory(region, true);
+            }
+        }
+    }
+
+    fn is_on_record(&self, region: RegionIndex, after_ms: u64) -> bool {
+        let name = self.regions[region].name;
+        let mut views =
+            self.members().filter(|it| it.is_serving()).filter_map(SimulatedRegion::view);
+        views.any(|view| view.catalog().losses().has_voided(name, after_ms))
+    }
+}
