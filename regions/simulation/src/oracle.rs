@@ -20,7 +20,6 @@ use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::DataType;
 use tombolo_protocol::{JournalFrame, JournalRecord, decode_change, decode_position};
 use tombolo_replication::idempotency::IdempotencyKeyHash;
-use tombolo_replication::tentative::CommittedWrites;
 use tombolo_replication::{Body, Change, ItemKey, Membership, TableId};
 use tombolo_resolvers::ResolverKind;
 use tombolo_storage::View;
@@ -69,6 +68,8 @@ pub(crate) struct Oracle {
     submission_by_dot: BTreeMap<Dot, WriteRequestRecord<SubmittedWrite>>,
     /// The collection horizons, by the change that agreed on each.
     horizons: BTreeMap<Dot, VersionVector>,
+    /// The cluster's protocols, by the change that recorded each.
+    protocols: BTreeMap<Dot, u8>,
     tables: BTreeMap<TableId, (DataType, ResolverKind)>,
     items: BTreeMap<ItemKey, ModelItem>,
     promised: Vec<RegionRecord>,
@@ -112,6 +113,7 @@ impl Oracle {
             submissions: BTreeMap::new(),
             submission_by_dot: BTreeMap::new(),
             horizons: BTreeMap::new(),
+            protocols: BTreeMap::new(),
             tables: BTreeMap::new(),
             items: BTreeMap::new(),
             promised: vec![RegionRecord::default(); names.len()],
@@ -296,9 +298,7 @@ impl Oracle {
                     self.learn_reign(table, change)?;
                 }
             }
-            Body::Upgrade(CommittedWrites::PROTOCOL_MIN..) => {
-                self.cuts.guards.insert(change.dot);
-            }
+            Body::Upgrade(protocol) => _ = self.protocols.insert(change.dot, *protocol),
             Body::Collect(horizon, _) => drop(self.horizons.insert(change.dot, horizon.clone())),
             _ => {}
         }

@@ -67,7 +67,9 @@ impl Oracle {
         // An item's context covers all earlier writes of each replica in it.
         let mut states =
             submission.writes.iter().filter_map(|it| view.get(&it.item).ok().flatten());
-        if states.any(|state| state.context().contains(&dot)) {
+        // Every member had applied a change behind the horizon, and a collected deletion leaves no item.
+        let is_collected = view.catalog().horizon().contains(&dot);
+        if is_collected || states.any(|state| state.context().contains(&dot)) {
             self.lost.remove(&dot);
             self.revive(&change)?;
         }

@@ -18,6 +18,8 @@ pub(crate) struct CountedWrite {
     pub(crate) dot: Dot,
     /// The epoch of the table's home, if it has one.
     pub(crate) epoch: u32,
+    /// The cluster's protocol, as its author knew it.
+    pub(crate) protocol: u8,
     /// The entries of the request that its change answers.
     pub(crate) entries: Option<Range<usize>>,
     /// The regions that may have got its effect by a state transfer.
@@ -50,6 +52,7 @@ impl Oracle {
                 item: ItemKey { table: delta.table, key: delta.key.clone() },
                 dot,
                 epoch: change.stamp.epoch().reign,
+                protocol: self.protocol_at(&change.deps),
                 entries: change.idempotency.as_ref().map(IdempotencyRecord::entries),
                 transferred_to: (0..self.names.len()).filter(is_transferred).collect(),
             }));

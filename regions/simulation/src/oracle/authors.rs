@@ -135,6 +135,12 @@ impl Oracle {
         author
     }
 
+    /// Returns the protocol that a region which has applied `seen` may use, or 0 if none is recorded.
+    pub(super) fn protocol_at(&self, seen: &VersionVector) -> u8 {
+        let recorded = self.protocols.iter().filter(|(dot, _)| seen.contains(dot));
+        recorded.map(|(_, protocol)| *protocol).max().unwrap_or(0)
+    }
+
     /// Returns the collection horizon of a region that has applied `seen`.
     pub(super) fn horizon_at(&self, seen: &VersionVector, resolver: ResolverKind) -> VersionVector {
         let mut collected = VersionVector::new();

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tombolo_causality::{CollectFew as _, Dot, RegionId, VersionVector};
+use tombolo_replication::tentative::CommittedWrites;
 use tombolo_replication::{Body, Change, Holder, ItemKey, ReignEnd, TableDefinition, TableId};
 
 use super::{ModelItem, Oracle, seen_by};
@@ -14,9 +15,7 @@ pub(super) struct Cuts {
     ends: BTreeMap<(TableId, u32), (ReignEnd, Dot)>,
     /// The items that have void writes.
     items: BTreeSet<ItemKey>,
-    /// The changes that have recorded a protocol in which a region notices a cut below its commit point.
-    pub(super) guards: BTreeSet<Dot>,
-    /// The steps of reigns that came before all of those.
+    /// The steps of reigns from before the protocol in which a region notices a cut below its commit point.
     unguarded: BTreeSet<Dot>,
     /// The latest holder of each table's reign.
     holders: BTreeMap<TableId, Option<Holder>>,
@@ -46,7 +45,7 @@ impl Oracle {
     ) -> Result<(), Violation> {
         let by = change.dot;
         let seen = seen_by(change);
-        if !self.cuts.guards.iter().any(|guard| seen.contains(guard)) {
+        if self.protocol_at(&seen) < CommittedWrites::PROTOCOL_MIN {
             self.cuts.unguarded.insert(by);
         }
         let steps = self.cuts.steps.entry(table.id).or_default();

@@ -160,6 +160,8 @@ impl WorldPlan {
         );
         match fault {
             F::DatabaseRolledBack => !self.has_databases,
+            // The detectors of doubles take a change's stamp for real time.
+            F::ClockJumpedAhead | F::ClockJumpedBack => self.workload == Workload::Retries,
             // A lone region would lose its tables too.
             F::DirectoryLost => self.regions == 1,
             // The site of a witness follows those of the regions.

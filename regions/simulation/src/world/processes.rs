@@ -266,13 +266,8 @@ impl World {
                 self.end_process(region, false);
                 self.restart_later(region);
             }
-            StartError::Forked { .. } if self.has_forked(region) => self.recover_fork(region),
-            // A peer in a state transfer may have learned the other history from a region that has since lost
-            // it.
-            StartError::Forked { peer }
-                if self.forks.contains_key(&region)
-                    && self.members().any(|it| it.name == *peer && !it.is_serving()) =>
-            {
+            // The oracle may take the other history for lost, while a peer holds it back or is copying it.
+            StartError::Forked { .. } if self.forks.contains_key(&region) => {
                 self.recover_fork(region);
             }
             error => self.on_failure(region, error.into()),

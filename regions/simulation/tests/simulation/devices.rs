@@ -1,12 +1,17 @@
 //! Worlds whose clients keep replicas of their own lose nothing that was acknowledged.
 
-use tombolo_simulation::{PathKind, Workload, WorldPlan};
+use tombolo_simulation::{FaultKind, PathKind, Workload, WorldPlan};
 
 use crate::coverage::{assert_worlds_hold, plan_of};
 
 fn small(seed: u64) -> WorldPlan {
     let mut plan = plan_of(&[Workload::Devices], seed);
     (plan.regions, plan.run_ms) = (3, 12_000);
+    // Only a world that loses no data has Redis clients at a home.
+    if seed == 0 {
+        plan.faults = vec![FaultKind::LinkSlow, FaultKind::ConnectionReset];
+        plan.run_ms = 40_000;
+    }
     plan
 }
 

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tombolo_replication::anomaly::{Anomaly, Double};
+use tombolo_replication::idempotency::BatchPlace;
 use tombolo_replication::request::Item;
 use tombolo_replication::{Consistency, ItemKey};
 
@@ -202,8 +203,11 @@ impl Effect<'_> {
         &self,
         mut anomalies: impl Iterator<Item = &'a Anomaly>,
     ) -> Result<(), Violation> {
-        let is_due =
-            self.is_divided() && self.counted.iter().all(|it| it.transferred_to.is_empty());
+        // An earlier release does not record where a change lies in its batch.
+        let is_traceable = |write: &CountedWrite| {
+            write.transferred_to.is_empty() && write.protocol >= BatchPlace::PROTOCOL_MIN
+        };
+        let is_due = self.is_divided() && self.counted.iter().all(|it| is_traceable(it));
         if is_due && !anomalies.any(|anomaly| self.is_reported_by(anomaly)) {
             let detail = format!("no region reports the double of {}", self.describe());
             return Err(Invariant::Totals.violated(detail));

@@ -2,7 +2,6 @@
 //!
 //! The oracle gives the set of changes and the values. The clients' true times give the bounds of that set.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, Incarnation, RegionId, VersionVector};
@@ -185,7 +184,10 @@ impl World {
         if !holding.is_damaged && view.voided_after_ms().is_none() {
             self.check_shown(&view)?;
         }
-        self.check_earlier_writes(archives, backups, &vector, &replayed.unheard, time_ms)?;
+        // A restore can name as unheard only the members that it knows.
+        let members = view.catalog().members().unwrap_or(&self.env.founding);
+        let is_heard = |region| members.contains(region) && !replayed.unheard.contains_key(&region);
+        self.check_earlier_writes(archives, backups, &vector, &is_heard, time_ms)?;
         self.check_later_writes(archives, &vector, time_ms)?;
         for (is_taken, path) in [
             (true, PathKind::RestoredToTime),
@@ -245,7 +247,7 @@ impl World {
         archives: &Archives,
         backups: &[Listed<'_>],
         vector: &VersionVector,
-        unheard: &BTreeMap<RegionId, u64>,
+        is_heard: &dyn Fn(RegionId) -> bool,
         time_ms: u64,
     ) -> Result<(), Violation> {
         let mut unbroken = backups[0].end.clone();
@@ -269,7 +271,7 @@ impl World {
             }
             // Another region may acknowledge an agreed change before its author has applied it.
             let is_excused = dot.replica.is_agreed() || has_lost_data(author);
-            if !unheard.contains_key(&author) && !is_excused {
+            if is_heard(author) && !is_excused {
                 return broken(format!("it lacks {dot} of {acknowledged_ms}, but heard {author}"));
             }
         }
