@@ -58,9 +58,12 @@ impl Peers<'_> {
     }
 
     /// Returns, for each other member, a time before which this region has all its writes. It is 0 before its first answer.
+    ///
+    /// Joining members are included. They take writes, and this region may be too far behind to know that they count.
     pub(crate) fn heard_until_ms(self, view: &View, now_ms: u64) -> BTreeMap<RegionId, u64> {
-        let heard = |it: Staleness| Some((it.behind?, now_ms.saturating_sub(it.ms)));
-        self.against_each(view).filter_map(heard).collect()
+        let members = self.0.cluster().members();
+        let staleness = members.listed().iter().map(|it| self.against(it.region, view.vector()));
+        staleness.filter_map(|it| Some((it.behind?, now_ms.saturating_sub(it.ms)))).collect()
     }
 
     /// Returns the staleness of `view`, if the request bounds it.

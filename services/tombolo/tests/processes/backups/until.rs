@@ -11,6 +11,7 @@ use super::faults::attach_bucket;
 use super::faulty_bucket::S3Fault;
 use super::schedule::{alone, configured};
 use super::{back_up, cluster_with_backups};
+use crate::members::joining_region;
 use crate::spaces::{await_ready, create, listed};
 use crate::support::{
     CliRun, Distance, LocalCluster, LocalRegion, RegionClient, column, copy_directory, eventually,
@@ -199,6 +200,22 @@ fn the_writes_of_a_cut_off_region_count_once_they_arrive() {
     await_archives(a, from, 1, &write(a, "later", 3));
     assert_eq!(restore_table(a, from, &time, "whole").expect_notes().json()["written"], 1);
     assert_eq!(a.value("whole", "late"), 1);
+}
+
+#[test]
+fn a_restore_names_a_joining_member_that_it_has_not_heard() {
+    let root = tempfile::tempdir().unwrap();
+    let from = root.path().to_str().unwrap();
+    let cluster = cluster_with_archive(root.path(), &["a"]);
+    let a = cluster.at("a");
+    await_archives(a, from, 1, "");
+    let d = joining_region(&cluster, "d");
+    CliRun::at(a, &["members", "add", "d", &d.replication.to_string()]).expect_notes();
+    let time = write(a, "k", 1);
+    await_archives(a, from, 1, &time);
+    let restored = restore_table(a, from, &time, "before").expect_notes();
+    assert!(restored.errors.contains("has not heard from d,"), "{restored:?}");
+    assert_eq!(a.value("before", "k"), 1);
 }
 
 #[test]
