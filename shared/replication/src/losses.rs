@@ -59,7 +59,7 @@ pub struct LossRecord {
     /// The change that records it.
     pub dot: Dot,
     /// The last changes of the region that the record's author had. Only later ones can be lost. It is empty for
-    /// [`LossCause::Voided`].
+    /// [`LossCause::Voided`] and [`LossCause::Partial`].
     pub last: VersionVector,
 }
 

@@ -90,8 +90,8 @@ impl CommittedWrites {
 impl Catalog {
     /// Returns true if `state` has committed a void write, and comes from a peer that may lack the cut of `table`.
     ///
-    /// That peer, which has `applied` these changes, has yet to stop. One that has the cut and still sends rows holds
-    /// them from before [`CommittedWrites::PROTOCOL_MIN`]. To refuse those could leave a region without any donor.
+    /// `applied` is the peer's vector. A peer without the cut has yet to stop. A peer with the cut only sends such rows
+    /// if they are older than [`CommittedWrites::PROTOCOL_MIN`]. They are accepted, or a region could lack any donor.
     pub fn is_voided_row(
         &self,
         table: &TableId,

@@ -19,7 +19,8 @@ pub(super) const NO_HOME: RequestError =
     RequestError::Unsupported("only a leader_follower table has a home region");
 
 const TRUNCATED: &str = "the list is truncated, or old journal segments are deleted; ask the former home \
-                         for all discarded writes, and see the open conflicts for writes that lost a merge";
+                         for all discarded writes, or another region if its directory was replaced, and see \
+                         the open conflicts for writes that lost a merge";
 
 /// The reign of a table, and its stranded writes.
 #[derive(Clone, Debug)]
