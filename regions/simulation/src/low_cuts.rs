@@ -210,19 +210,25 @@ fn key() -> Key {
     Key::new("ann").unwrap()
 }
 
-/// Only one follower confirms the transfers. It is put back, and the tables fail over before the home returns.
-fn after_follower_is_put_back() -> Bank {
+/// Lets only the home and one follower hold the transfers. Then one of them crashes, and the other is put back.
+fn after_one_copy_is_lost(crashed: RegionIndex, put_back: RegionIndex) -> Bank {
     let mut bank = Bank::open();
-    let image = bank.cluster.disks[FOLLOWER].image();
+    let image = bank.cluster.disks[put_back].image();
     bank.cluster.set_cuts(|from, _| from == THIRD);
     bank.transfer();
-    bank.crash(HOME);
-    bank.put_back(FOLLOWER, &image);
+    bank.crash(crashed);
+    bank.put_back(put_back, &image);
     // The changes that wait at the cut are lost with their machines.
     bank.cluster.bar(HOME, THIRD);
     bank.cluster.bar(FOLLOWER, THIRD);
     bank.cluster.wait(5_000);
     bank.cluster.set_cuts(|_, _| false);
+    bank
+}
+
+/// Puts back the follower that confirmed the transfers. The tables fail over before the home returns.
+fn after_follower_is_put_back() -> Bank {
+    let mut bank = after_one_copy_is_lost(HOME, FOLLOWER);
     bank.start(&[FOLLOWER]);
     bank.await_failover(THIRD, HOME);
     bank.start(&[HOME]);
@@ -292,16 +298,7 @@ fn a_voided_region_spreads_no_row() {
 
 #[test]
 fn a_follower_stops_if_the_home_is_put_back_and_resumes_without_it() {
-    let mut bank = Bank::open();
-    let image = bank.cluster.disks[HOME].image();
-    bank.cluster.set_cuts(|from, _| from == THIRD);
-    bank.transfer();
-    bank.crash(FOLLOWER);
-    bank.put_back(HOME, &image);
-    bank.cluster.bar(HOME, THIRD);
-    bank.cluster.bar(FOLLOWER, THIRD);
-    bank.cluster.wait(5_000);
-    bank.cluster.set_cuts(|_, _| false);
+    let mut bank = after_one_copy_is_lost(FOLLOWER, HOME);
     let before = bank.table(THIRD, TABLES[0]).reign.holder.map(|holder| holder.epoch);
     bank.start(&[HOME]);
     bank.cluster

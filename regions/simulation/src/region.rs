@@ -9,8 +9,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use tokio::task::LocalSet;
-use tombolo_causality::RegionId;
-use tombolo_protocol::Protocols;
+use tombolo_causality::{RegionId, VersionVector};
+use tombolo_protocol::{Protocols, decode_position};
 use tombolo_region::host::{Task, enter};
 use tombolo_region::{LinkState, LinkStatus, Observer, StartError};
 use tombolo_replication::Membership;
@@ -244,6 +244,13 @@ impl SimulatedRegion {
     /// Returns the membership that an open region knows.
     pub(crate) fn members(&self) -> Option<Arc<Membership>> {
         self.open().map(|region| region.cluster().members())
+    }
+
+    /// Returns the changes that the open region has applied, and that its journal no longer has.
+    pub(crate) fn changes_before_log(&self) -> VersionVector {
+        let segments = self.open().map(|open| open.maintenance().journal().segments());
+        let head = segments.and_then(|segments| decode_position(&segments.first()?.head).ok());
+        head.map(|head| head.streams.vector()).unwrap_or_default()
     }
 
     /// Returns true if the region is open, and neither catching up nor voided.

@@ -47,6 +47,8 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(12);
 const RETRY: Duration = Duration::from_millis(500);
 /// The time after healing by which every table must serve. Stopped processes take up to 20 s of it.
 const RECOVERY_MS_MAX: u64 = 90_000;
+/// The time after which the refusal of an orphaned change ends by itself, as the manual says.
+const ORPHAN_REFUSAL_MS: u64 = 120_000;
 /// The time without a change after which regions count as quiet. It outlasts every call.
 const QUIET: Duration = Duration::from_secs(6);
 
@@ -217,7 +219,11 @@ impl StrategiesWorkload {
         table: &str,
         region: RegionIndex,
     ) -> Result<(), Violation> {
-        if self.wire.now_us() > (self.plan.run_ms + RECOVERY_MS_MAX) * 1_000 {
+        let late_ms =
+            (self.wire.now_us() / 1_000).saturating_sub(self.plan.run_ms + RECOVERY_MS_MAX);
+        if late_ms > ORPHAN_REFUSAL_MS
+            || late_ms > 0 && !self.survey().await.incidents.has_refused_orphan
+        {
             let name = self.names.get(region).map_or("an added region", RegionId::as_str);
             let detail = format!("table {table} is unavailable in {name}");
             return Err(Invariant::Available.violated(detail));

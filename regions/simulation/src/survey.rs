@@ -32,7 +32,7 @@ pub(crate) struct WorldSurvey {
     pub(crate) status: String,
 }
 
-/// What has happened in a world, as far as it withdraws a promise of the fault model.
+/// The events of a world that withdraw a promise of the fault model.
 #[derive(Clone, Copy, Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "each can happen beside the others")]
 pub(crate) struct Incidents {
@@ -44,4 +44,6 @@ pub(crate) struct Incidents {
     pub(crate) has_undone_confirmed_write: bool,
     /// A region has started on an old copy while a member's release could not read start records.
     pub(crate) has_unrecorded_start: bool,
+    /// A region was refused for a change that it only holds, and that its author has lost.
+    pub(crate) has_refused_orphan: bool,
 }

@@ -114,6 +114,10 @@ impl Oracle {
 
     /// Checks that a region which resumes serving has the dependencies of all its changes.
     pub(crate) fn check_dependencies(&self, region: RegionIndex) -> Result<(), Violation> {
+        // A region gives up only the changes that its rows name. Their causes may be lost without a trace.
+        if self.has_partial_streams {
+            return Ok(());
+        }
         let applied = &self.promised[region].vector;
         for (replica, seq) in applied.iter() {
             let index = usize::try_from(seq - 1).unwrap_or(usize::MAX);

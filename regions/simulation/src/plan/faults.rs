@@ -164,6 +164,8 @@ impl WorldPlan {
             F::ClockJumpedAhead | F::ClockJumpedBack => self.workload == Workload::Retries,
             // A lone region would lose its tables too.
             F::DirectoryLost => self.regions == 1,
+            // Both can cost a region its vote, and a lost majority returns only once every member is heard.
+            F::StartedTwice | F::ChangeForged => self.absent_region.is_some(),
             // The site of a witness follows those of the regions.
             F::RegionAdded => self.has_witness || self.absent_region.is_some(),
             F::RegionRemoved | F::OrdererRemoved | F::RegionReturned => {

@@ -9,6 +9,7 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use tombolo_causality::Dot;
 use tombolo_region::host::enter;
 use tombolo_region::{Region, StartError};
 
@@ -194,7 +195,15 @@ impl World {
         let name = self.regions[duplicate.original.region].name;
         self.env.log(|| format!("a second process of {name} is stopped"));
         self.disturb();
-        let Duplicate { machine, disk, region, .. } = duplicate;
+        let Duplicate { original, machine, disk, region, .. } = duplicate;
+        // An admitted duplicate confirms its peers' writes in the region's name.
+        let kept = self.env.oracle.promised(original.region);
+        let is_dropped = |dot: Dot| {
+            dot.replica.region != name && !dot.replica.is_agreed() && !kept.contains(&dot)
+        };
+        if region.as_ref().is_some_and(|it| it.data().view().vector().dots().any(is_dropped)) {
+            self.regions_with_lost_data.insert(original.region);
+        }
         disk.process_end();
         machine.end();
         let _entered = enter(machine);

@@ -233,7 +233,12 @@ impl World {
             // Too few peers were reachable to detect the fork. The operator notices it before any write.
             return self.recover_fork(region);
         }
-        self.forks.remove(&region);
+        let unlogged = self.regions[region].changes_before_log();
+        let fork_points = self.forks.remove(&region).unwrap_or_default();
+        if fork_points.iter().any(|(replica, common)| unlogged.get(replica) > *common) {
+            // The oracle learns a history from its log. It would take this one for the other.
+            return self.erase_directory(region, true);
+        }
         if self.healed || self.promotion.is_some() {
             // The former process may have failed before it stored the end of a pause.
             for peer in (0..self.regions.len()).filter(|peer| *peer != region) {
@@ -312,6 +317,7 @@ impl World {
         }
         // A scenario is too short for a stall.
         if self.env.plan.scenario.is_none() && self.is_orphaned(region, by, line) {
+            self.incidents.has_refused_orphan = true;
             return;
         }
         // In a healed world, all others may be in state transfers from each other and wait for this region.

@@ -78,6 +78,11 @@ impl World {
         };
         let name = self.regions[initiator].name;
         self.env.log(|| format!("{name} finished a verification: {found:?}"));
+        if awaited == Some(true) && has_outrun_a_peer(&found) {
+            self.env.record_path(PathKind::Repaired);
+            self.verification = Some(VerificationPhase::Waiting { is_damaged: true });
+            return;
+        }
         // Ignore removed regions, which no longer receive writes.
         let members = Arc::clone(self.env.oracle.members());
         let are_members = |peer: &RegionId| members.contains(name) && members.contains(*peer);
@@ -240,6 +245,15 @@ impl World {
             self.env.violations.push(Invariant::Alive.violated(detail));
         }
     }
+}
+
+/// Returns true if a verification has repaired items, and has not been completed with every peer.
+///
+/// Repairs are changes. A peer that falls behind a short journal copies the state instead, which ends its
+/// comparison. The operator then verifies again. A verification that repairs nothing must be complete.
+fn has_outrun_a_peer(found: &[PeerVerification]) -> bool {
+    found.iter().any(|verified| verified.findings.repaired_items > 0)
+        && found.iter().any(|verified| verified.reason.is_some())
 }
 
 fn write_rows(

@@ -1,7 +1,9 @@
 //! A region stops serving if a failover has voided writes that it had committed. Its operator replaces the directory.
 //!
 //! The operator acts only on the record of that loss in a serving region. A world whose record is missing therefore
-//! never converges.
+//! never converges. The exception is a record that cannot arrive, because the journal has dropped its causes.
+
+use tombolo_causality::VersionVector;
 
 use super::World;
 use crate::coverage::PathKind;
@@ -35,8 +37,18 @@ impl World {
 
     fn is_on_record(&self, region: RegionIndex, after_ms: u64) -> bool {
         let name = self.regions[region].name;
-        let mut views =
-            self.members().filter(|it| it.is_serving()).filter_map(SimulatedRegion::view);
+        let readers = self.members().filter(|it| it.is_serving());
+        let own = Some(&self.regions[region]).filter(|_| self.has_unshippable_changes(region));
+        let mut views = readers.chain(own).filter_map(SimulatedRegion::view);
         views.any(|view| view.catalog().losses().has_voided(name, after_ms))
+    }
+
+    /// Returns true if `region` alone has changes that are older than its journal. The doctor then advises a backup.
+    fn has_unshippable_changes(&self, region: RegionIndex) -> bool {
+        let mut elsewhere = VersionVector::new();
+        for other in self.members().filter(|other| other.index != region) {
+            elsewhere.join(self.env.oracle.promised(other.index));
+        }
+        !elsewhere.descends(&self.regions[region].changes_before_log())
     }
 }
