@@ -31,7 +31,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::future::{join_all, try_join, try_join_all, try_join3, try_join5};
 use tokio::time::sleep;
-use tombolo_causality::Session;
+use tombolo_causality::{Session, StartTags, TaggedVector, VersionVector};
 use tombolo_datatypes::{DataType, JsonText, Operation};
 use tombolo_region::{Client, ClientContext, Region, RequestError};
 use tombolo_replication::leader::{TableCommand, TableOperation};
@@ -39,7 +39,9 @@ use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{
     Failure, Guarantees, Item, ItemValue, ItemWrite, Ttl, WriteOptions, Written,
 };
-use tombolo_replication::{Consistency, Schema, Strategy, TableName, TableShape, Takeover};
+use tombolo_replication::{
+    Consistency, Schema, StartRecords, Strategy, TableName, TableShape, Takeover,
+};
 use tombolo_resolvers::ResolverKind;
 
 use self::carts::Carts;
@@ -212,6 +214,20 @@ impl Application<'_> {
         .await
     }
 
+    /// Works like [`Self::call`], and adds the start records with which REST tags the versions and positions of an answer.
+    async fn call_tagging<T: Send + 'static>(
+        self,
+        region: RegionIndex,
+        call: impl AsyncFn(&mut Client<'_>) -> Result<T, RequestError> + Send + Sync + 'static,
+    ) -> CallResult<(T, StartRecords)> {
+        self.call_region(region, async move |region| {
+            let mut context = ClientContext::new(Hop::First, Session::new());
+            let answer = call(&mut Client::new(region, &mut context)).await?;
+            Ok((answer, context.starts(region)))
+        })
+        .await
+    }
+
     /// Runs `call` in the process of `region`.
     async fn call_region<T: Send + 'static>(
         self,
@@ -289,6 +305,11 @@ impl Application<'_> {
             self.0.wait_to_retry(table, region).await?;
         }
     }
+}
+
+/// Tags a version or a position as REST does. A page of the feed may add the tags of `stranded` changes.
+fn tagged(vector: VersionVector, stranded: &StartTags, starts: &StartRecords) -> TaggedVector {
+    TaggedVector { tags: starts.retag(&vector, stranded, &vector), vector }
 }
 
 fn write(table: &str, key: u64, operation: Operation) -> ItemWrite {

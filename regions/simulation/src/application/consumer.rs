@@ -5,15 +5,15 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use tokio::time::{Instant, sleep};
-use tombolo_causality::{TaggedVector, VersionVector};
+use tombolo_causality::{StartTags, TaggedVector, VersionVector};
 use tombolo_protocol::ScanRange;
-use tombolo_replication::ItemKey;
 use tombolo_replication::feed::{FeedPage, FeedQuery, OneEntry, Since};
 use tombolo_replication::request::{ErrorCode, Guarantees, Item};
+use tombolo_replication::{ItemKey, StartRecords};
 
 use super::bank::{ACCOUNTS, SAVINGS};
 use super::profiles::{LOGINS, PROFILES};
-use super::{Application, values};
+use super::{Application, tagged, values};
 use crate::Random;
 use crate::coverage::PathKind;
 use crate::invariant::{Invariant, Violation};
@@ -81,7 +81,7 @@ impl<'a> Consumer<'a> {
             let items = loop {
                 while self.advance().await? {}
                 match self.scan(region).await {
-                    Some((items, position)) if self.is_at(&position) => {
+                    Some((items, position)) if self.is_at(&position.vector) => {
                         break items;
                     }
                     _ => workload.wait_to_retry("of the consumer", region).await?,
@@ -111,7 +111,7 @@ impl<'a> Consumer<'a> {
         let workload = self.application.0;
         let Some(since) = self.position.clone() else {
             let Some((items, position)) = self.scan(region).await else { return Ok(false) };
-            (self.items, self.position) = (items, Some(position.into()));
+            (self.items, self.position) = (items, Some(position));
             return Ok(true);
         };
         let query = FeedQuery {
@@ -122,12 +122,12 @@ impl<'a> Consumer<'a> {
             one_entry: self.random.pick([OneEntry::PerText, OneEntry::PerItem]),
             ..FeedQuery::default()
         };
-        let read = self
-            .application
-            .call(region, async move |client| client.changes(&query, Guarantees::default()).await);
+        let read = self.application.call_tagging(region, async move |client| {
+            client.changes(&query, Guarantees::default()).await
+        });
         match read.await {
-            Some(Ok(page)) => {
-                self.consume(page, &since.vector);
+            Some(Ok((page, starts))) => {
+                self.consume(page, &since.vector, &starts);
                 Ok(!self.is_at(&since.vector))
             }
             Some(Err(failure)) if failure.code == ErrorCode::PositionExpired => {
@@ -149,7 +149,7 @@ impl<'a> Consumer<'a> {
     }
 
     /// Applies the page that follows `since`, or its first entries.
-    fn consume(&mut self, mut page: FeedPage, since: &VersionVector) {
+    fn consume(&mut self, mut page: FeedPage, since: &VersionVector, starts: &StartRecords) {
         let workload = self.application.0;
         if !page.next.descends(since) {
             workload.log(format!("a position is taken back from {since:?} to {:?}", page.next));
@@ -169,13 +169,13 @@ impl<'a> Consumer<'a> {
         if workload.plan.mutant == Some(Mutant::StrandedChangesSkipped) {
             page.next.join(since);
         }
-        self.position = Some(TaggedVector { vector: page.next, tags: page.stranded });
+        self.position = Some(tagged(page.next, &page.stranded, starts));
     }
 
     /// Scans all tables, and returns them with the position of the first page.
-    async fn scan(&self, region: RegionIndex) -> Option<(Items, VersionVector)> {
+    async fn scan(&self, region: RegionIndex) -> Option<(Items, TaggedVector)> {
         let tables = self.tables;
-        let scanned = self.application.call(region, async move |client| {
+        let scanned = self.application.call_tagging(region, async move |client| {
             let range = ScanRange { limit: SCANNED_ITEMS_MAX, ..ScanRange::default() };
             let mut pages = Vec::new();
             for table in tables {
@@ -183,9 +183,9 @@ impl<'a> Consumer<'a> {
             }
             Ok(pages)
         });
-        let pages = scanned.await?.ok()?;
+        let (pages, starts) = scanned.await?.ok()?;
         let mut items = Items::new();
-        let position = pages.first()?.position.clone();
+        let position = tagged(pages.first()?.position.clone(), &StartTags::default(), &starts);
         pages.into_iter().flat_map(|page| page.items).for_each(|item| keep(&mut items, &item));
         Some((items, position))
     }

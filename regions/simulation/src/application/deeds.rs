@@ -6,15 +6,13 @@
 use core::time::Duration;
 
 use tokio::time::sleep;
-use tombolo_causality::{Session, TaggedVector, VersionVector};
+use tombolo_causality::{StartTags, TaggedVector, VersionVector};
 use tombolo_datatypes::Operation;
-use tombolo_region::{Client, ClientContext};
 use tombolo_replication::leader::Condition;
-use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{ErrorCode, Guarantees, Item, ItemWrite, WriteOptions};
 use tombolo_replication::{Consistency, StartRecord};
 
-use super::{Application, CallResult, json, short_key, values, write};
+use super::{Application, CallResult, json, short_key, tagged, values, write};
 use crate::coverage::PathKind;
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
@@ -65,15 +63,13 @@ impl Application<'_> {
         let name = short_key(&key.to_string());
         let consistency = Some(Consistency::Eventual);
         let guarantees = Guarantees { consistency, ..Guarantees::default() };
-        self.call_region(region, async move |region| {
-            let mut context = ClientContext::new(Hop::First, Session::new());
-            let item =
-                Client::new(region, &mut context).get(DEEDS, &name, None, guarantees).await?.item;
-            let tags = context.starts(region).tags(&item.version);
-            let version = TaggedVector { vector: item.version.clone(), tags };
-            Ok(ShownWrite { key, item, version })
-        })
-        .await
+        let read = self.call_tagging(region, async move |client| {
+            client.get(DEEDS, &name, None, guarantees).await
+        });
+        Some(read.await?.map(|(read, starts)| {
+            let version = tagged(read.item.version.clone(), &StartTags::default(), &starts);
+            ShownWrite { key, item: read.item, version }
+        }))
     }
 
     /// Writes on each of the versions, after healing. That must succeed exactly if the deed still has the value.

@@ -7,15 +7,15 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use tokio::time::sleep;
-use tombolo_causality::TaggedVector;
+use tombolo_causality::{StartTags, TaggedVector};
 use tombolo_datatypes::Selector;
 use tombolo_protocol::ScanRange;
-use tombolo_replication::Key;
 use tombolo_replication::feed::{FeedPage, FeedQuery, OneEntry, Since};
 use tombolo_replication::request::{ErrorCode, Guarantees, Item};
+use tombolo_replication::{Key, StartRecords};
 
 use super::profiles::{LOGINS, PROFILES};
-use super::{Application, values};
+use super::{Application, tagged, values};
 use crate::Random;
 use crate::coverage::PathKind;
 use crate::invariant::{Invariant, Violation};
@@ -41,7 +41,6 @@ struct LiveList {
     items: BTreeMap<Key, Item>,
     /// True if the limit may hide further items.
     is_cut: bool,
-    /// It has tags only while the list may show stranded writes.
     position: TaggedVector,
 }
 
@@ -89,7 +88,7 @@ impl<'a> Watcher<'a> {
                 let step = self.catch_up(region).await;
                 match (&self.list, scanned, step) {
                     (Some(list), Some(scanned), Step::Current)
-                        if list.position == scanned.position =>
+                        if list.position.vector == scanned.position.vector =>
                     {
                         break list.beside(&scanned);
                     }
@@ -135,16 +134,16 @@ impl<'a> Watcher<'a> {
             filter: Some(self.filter.clone()),
             ..FeedQuery::default()
         };
-        let read = self
-            .application
-            .call(region, async move |client| client.changes(&query, Guarantees::default()).await);
+        let read = self.application.call_tagging(region, async move |client| {
+            client.changes(&query, Guarantees::default()).await
+        });
         match read.await {
-            Some(Ok(page)) => {
+            Some(Ok((page, starts))) => {
                 if page.entries.iter().any(|entry| entry.is_unmatched) {
                     self.application.0.record_path(PathKind::UnmatchedWatched);
                 }
                 let has_more = page.has_more;
-                self.list = self.list.take().and_then(|list| list.apply(page, self.limit));
+                self.list = self.list.take().and_then(|list| list.apply(page, &starts, self.limit));
                 if has_more || self.list.is_none() { Step::Behind } else { Step::Current }
             }
             Some(Err(failure)) if failure.code == ErrorCode::PositionExpired => {
@@ -159,28 +158,29 @@ impl<'a> Watcher<'a> {
         let table = self.table;
         let limit = self.limit;
         let all = ScanRange { filter: Some(self.filter.clone()), ..ScanRange::default() };
-        let scanned = self.application.call(region, async move |client| {
+        let scanned = self.application.call_tagging(region, async move |client| {
             let mut range = all.clone();
             let mut items = BTreeMap::new();
             let mut first_position = None;
             loop {
                 range.limit = PAGE_ITEMS.min(limit - items.len());
                 let page = client.scan(table, &range, Guarantees::default()).await?;
-                let position = first_position.get_or_insert(page.position).clone().into();
+                let position = first_position.get_or_insert(page.position).clone();
                 items.extend(page.items.into_iter().map(|item| (item.id.key.clone(), item)));
                 if page.next.is_none() || items.len() == limit {
-                    return Ok(LiveList { items, is_cut: page.next.is_some(), position });
+                    return Ok((items, page.next.is_some(), position));
                 }
                 range.cursor = page.next;
             }
         });
-        scanned.await?.ok()
+        let ((items, is_cut, position), starts) = scanned.await?.ok()?;
+        Some(LiveList { items, is_cut, position: tagged(position, &StartTags::default(), &starts) })
     }
 }
 
 impl LiveList {
     /// Returns the list after `page`, or `None` if the query must run again.
-    fn apply(mut self, page: FeedPage, limit: usize) -> Option<Self> {
+    fn apply(mut self, page: FeedPage, starts: &StartRecords, limit: usize) -> Option<Self> {
         let last = self.last_key().cloned();
         for entry in page.entries {
             let item = entry.item?;
@@ -201,7 +201,7 @@ impl LiveList {
             self.items.pop_last();
             self.is_cut = true;
         }
-        Some(Self { position: TaggedVector { vector: page.next, tags: page.stranded }, ..self })
+        Some(Self { position: tagged(page.next, &page.stranded, starts), ..self })
     }
 
     /// Returns the key beyond which the limit hides items.
