@@ -46,4 +46,6 @@ pub(crate) struct Incidents {
     pub(crate) has_unrecorded_start: bool,
     /// A region was refused for a change that it only holds, and that its author has lost.
     pub(crate) has_refused_orphan: bool,
+    /// A second process ran on a copy of a running region's directory, because no peer could refuse it.
+    pub(crate) has_admitted_duplicate: bool,
 }

@@ -158,6 +158,7 @@ impl World {
         let was_heard = self.was_heard(duplicate);
         self.env.log(|| format!("a second process of {name} is admitted"));
         self.env.record_path(PathKind::SecondLetIn);
+        self.incidents.has_admitted_duplicate = true;
         if was_heard {
             let detail = format!(
                 "a second process of {name} was admitted while a peer was connected to the first"

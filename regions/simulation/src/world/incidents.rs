@@ -29,18 +29,18 @@ impl World {
         incidents
     }
 
-    /// Withdraws the world's violation if lost copies have led beyond the fault model. Returns true if they have.
+    /// Withdraws the world's violation if lost or doubled copies have led beyond the fault model. Returns true if they have.
     pub(super) fn excuse_violation(&mut self) -> bool {
-        let violation = self.env.violations.first().filter(|_| self.incidents().has_lost_copies);
-        let Some(violation) = violation.cloned() else { return false };
+        let Some(violation) = self.env.violations.first().cloned() else { return false };
+        let Incidents { has_lost_copies, has_admitted_duplicate, .. } = self.incidents();
         let oracle = &self.env.oracle;
         let is_outage =
             matches!(violation.invariant, Invariant::Available | Invariant::I2 | Invariant::I11);
-        let cause = if oracle.has_split_agreement {
+        let cause = if oracle.has_split_agreement && (has_lost_copies || has_admitted_duplicate) {
             PathKind::AgreementForked
-        } else if oracle.has_unguarded_cut() {
+        } else if has_lost_copies && oracle.has_unguarded_cut() {
             PathKind::CutUnguarded
-        } else if is_outage && self.has_only_voided_data() {
+        } else if has_lost_copies && is_outage && self.has_only_voided_data() {
             PathKind::AllVoided
         } else {
             return false;
