@@ -226,6 +226,9 @@ fn a_client_may_send_a_long_pipeline_before_it_reads_but_no_endless_one() {
         let mut client = RespClient::to(cluster.at("a"));
         (0..fitting).for_each(|_| client.send(&echo).unwrap());
         assert!((0..fitting).all(|_| client.next_text() == echo[0][1]));
+        // Reading has grown the first socket's buffer to the kernel's limit. Linux drops the segments that overfill such a
+        // buffer, with their window updates, so that the client could send no more.
+        let mut client = RespClient::to(cluster.at("a"));
         assert!((0..excessive).take_while(|_| client.send(&echo).is_ok()).count() > fitting);
         await_closed(cluster.at("a"), "memory");
         eventually("its memory is free", || {
