@@ -25,10 +25,10 @@ class Region:
     def port(self, listener: int) -> int:
         return self.site.port(self.name, listener)
 
-    def start(self, release: Release) -> None:
+    def start(self, release: Release, clock_offset_ms: int = 0) -> None:
         settings = self.site.settings_file(self.name)
         command = [*self.site.launcher(self.name), str(release.binary), "serve", "--end-with-parent", f"--config={settings}"]
-        variables = self.site.region_environment(self.name)
+        variables = self.site.region_environment(self.name) | {"TOMBOLO__CLOCK__OFFSET_MS": str(clock_offset_ms)}
         # The connections to the former process are closed.
         self.connections = Connections(self.name, self.site)
         with self.log.open("a") as log:

@@ -8,6 +8,7 @@ from .backups import Backups
 from .conflicts import Conflicts
 from .cursors import Cursors
 from .deadlines import Deadlines
+from .future_stamps import FutureStamps
 from .large_items import LargeItems
 from .region import Region, in_each, wait_for_equal_digests
 from .releases import Release
@@ -28,7 +29,8 @@ class Scenario:
             region.wait_ready()
         first = regions[0]
         tables.install_resolver(first)
-        # This cuts a region off, so it comes before any table has a home.
+        # These cut a region off, so they come before any table has a home.
+        self.future_stamps = FutureStamps(regions, old)
         self.conflicts = Conflicts(regions)
         self.large_items = LargeItems(regions)
         space.create(regions)
@@ -105,6 +107,7 @@ class Scenario:
         operations.check_doctor(self.new, region, is_mixed=not is_last and self.old.version != self.new.version)
         protocol = self.protocols.check(upgraded=self.regions[: nth + 1])
         print(f"the recorded protocol is {protocol}", flush=True)
+        self.future_stamps.check(region, protocol)
         # While the releases are mixed, the second of these regions runs the old one.
         for issuer in self.regions[nth : nth + 2]:
             self.tokens.create_in(issuer)

@@ -84,11 +84,11 @@ use crate::error::SubmitError;
 use crate::host::clock::instant;
 use crate::host::supervisor::Supervisor;
 use crate::host::watch;
-use crate::status::home_clock::HomeClock;
 use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::metrics::RegionMetrics;
 use crate::status::observer::{Authored, ObserverSlot};
+use crate::status::region_clock::RegionClock;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LeaderActorLimits {
@@ -165,7 +165,7 @@ pub(crate) struct LeaderActor {
     membership: Arc<MembershipView>,
     membership_status: Arc<MembershipStatus>,
     listeners: Listeners,
-    home_clock: Arc<HomeClock>,
+    clock: Arc<RegionClock>,
 }
 
 impl core::fmt::Debug for LeaderActor {
@@ -194,7 +194,7 @@ pub(crate) struct LeaderParts {
     pub(crate) membership: Arc<MembershipView>,
     pub(crate) membership_status: Arc<MembershipStatus>,
     pub(crate) listeners: Listeners,
-    pub(crate) home_clock: Arc<HomeClock>,
+    pub(crate) clock: Arc<RegionClock>,
 }
 
 impl LeaderActor {
@@ -228,7 +228,7 @@ impl LeaderActor {
             membership: parts.membership,
             membership_status: parts.membership_status,
             listeners: parts.listeners,
-            home_clock: parts.home_clock,
+            clock: parts.clock,
         };
         if let Some(sealed) = parts.sealed {
             leader.materialize(sealed, ctx);
@@ -287,12 +287,12 @@ impl LeaderActor {
         }
     }
 
-    /// Runs `decide` with the home's clock, and holds that clock until the writes are visible. Meanwhile a `strong`
-    /// read cannot see an item as expired that `decide` saw as live.
+    /// Runs `decide` with the region's time, and holds the time of views there until the writes are visible.
+    /// Meanwhile a `strong` read cannot see an item as expired that `decide` saw as live.
     ///
     /// A message that has waited comes here too, with or without a home, because its sender's time is outdated.
     fn decide_as_home(&mut self, decide: impl FnOnce(&mut Self, u64)) {
-        let clock = Arc::clone(&self.home_clock);
+        let clock = Arc::clone(&self.clock);
         decide(self, clock.hold());
         self.when_durable(move |_| clock.release());
     }

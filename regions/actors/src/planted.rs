@@ -14,7 +14,7 @@ use tombolo_replication::idempotency::LedgerLookup;
 use tombolo_replication::idempotency::deciders::{Attempt, Deciders};
 use tombolo_replication::incarnation::IncarnationVerdict;
 use tombolo_replication::intake::Input;
-use tombolo_replication::leader::{Condition, ItemCommand, WriteCommand};
+use tombolo_replication::leader::{Condition, ItemCommand, Leader, WriteCommand};
 use tombolo_replication::reconciler::{Compare, Output, Span};
 use tombolo_replication::{
     Body, Catalog, Change, Digest, ItemKey, Membership, SealedChange, Streams,
@@ -71,11 +71,15 @@ pub enum Bug {
     LagIgnored,
     /// A region goes on serving after a cut has voided writes that it had committed.
     LowCutIgnored,
+    /// A region reads its machine's clock, although its peers outvote that.
+    OutvotedClockUsed,
+    /// A change takes the latest stamp of its items, however far ahead that is.
+    StampSpread,
 }
 
 impl Bug {
     /// All bugs.
-    pub const ALL: [Self; 22] = [
+    pub const ALL: [Self; 24] = [
         Self::AcknowledgedEarly,
         Self::TieToTheLatecomer,
         Self::IncarnationReused,
@@ -98,6 +102,8 @@ impl Bug {
         Self::GivenUpVersionAccepted,
         Self::LagIgnored,
         Self::LowCutIgnored,
+        Self::OutvotedClockUsed,
+        Self::StampSpread,
     ];
 
     /// Its name on the page of findings.
@@ -125,6 +131,8 @@ impl Bug {
             Self::GivenUpVersionAccepted => "given-up version accepted",
             Self::LagIgnored => "lag ignored",
             Self::LowCutIgnored => "cut below a commit ignored",
+            Self::OutvotedClockUsed => "outvoted clock used",
+            Self::StampSpread => "stamp spread",
         }
     }
 }
@@ -191,6 +199,15 @@ pub(crate) fn forget_given_up(
 
 pub(crate) fn ignores_low_cuts() -> bool {
     is_planted(Bug::LowCutIgnored)
+}
+
+pub(crate) fn ignores_other_clocks() -> bool {
+    is_planted(Bug::OutvotedClockUsed)
+}
+
+/// Lets the leader follow every stamp, so that no item counts as ahead of its clock.
+pub(crate) fn alter_leader(leader: Leader) -> Leader {
+    if is_planted(Bug::StampSpread) { leader.with_clock_ahead_max(u64::MAX) } else { leader }
 }
 
 pub(crate) fn alter_still_runs(still_runs: bool) -> bool {

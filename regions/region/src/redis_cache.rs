@@ -135,8 +135,16 @@ impl RedisCache {
     /// Records a read through REST, which keeps a key in its cache.
     pub(crate) fn touch(&self, table: &TableDefinition, key: &Key) {
         if table.shape.data_type.is_redis() {
-            self.usage.reads.record(table.name.as_str(), key, self.actors.data().expiry_ms());
+            self.usage.reads.record(table.name.as_str(), key, self.actors.data().clock_ms());
         }
+    }
+
+    /// Records a read by a Redis command, for which deadlines have passed up to `expiry_ms`.
+    ///
+    /// That time can stand still in the future after a wrong clock. So a region with a cache reads its clock again.
+    pub(crate) fn touch_at(&self, table: &str, key: &Key, expiry_ms: u64) {
+        let now_ms = if self.has_caches() { self.actors.data().clock_ms() } else { expiry_ms };
+        self.usage.reads.record(table, key, now_ms);
     }
 
     /// Returns the size of each Redis table. A node without the lease knows none.

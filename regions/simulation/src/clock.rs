@@ -1,5 +1,9 @@
 //! A simulated wall clock has an offset, drifts, and sometimes jumps.
 
+use crate::Random;
+
+const DAY_MS: u64 = 86_400_000;
+
 /// The wall clock when every world begins: 2026-01-01, in ms since 1970.
 pub(crate) const EPOCH_MS: u64 = 1_767_225_600_000;
 
@@ -11,6 +15,12 @@ pub(crate) struct SimulatedClock {
 }
 
 impl SimulatedClock {
+    /// Draws a clock that is a day to a month ahead.
+    pub(crate) fn far_ahead(random: &mut Random) -> Self {
+        let ahead_ms = DAY_MS + random.below(29 * DAY_MS);
+        Self { offset_ms: ahead_ms.cast_signed(), drift_ppm: 0 }
+    }
+
     /// Returns the clock's reading, in ms since 1970.
     pub(crate) fn now_ms(&self, now_us: u64) -> u64 {
         let passed_ms = i64::try_from(now_us / 1_000).unwrap_or(i64::MAX);

@@ -57,6 +57,8 @@ pub enum Invariant {
     Recorded,
     /// An archive loses nothing, and a restore to a time has the changes of that time with their causes.
     Restorable,
+    /// A wrong clock stamps only while no majority outvotes it, and its time stays with the items that it has written.
+    Stamped,
     /// After healing every table serves in every region.
     Available,
     /// A failover or a cut link fails no call in a healthy region, and a cut link moves no home.
@@ -97,6 +99,7 @@ impl Invariant {
             Self::Told => "a token is refused if it saw a lost write, and only then",
             Self::Recorded => "every noticeable loss is on record, and none is invented",
             Self::Restorable => "a restore to a time has the changes of that time, and no others",
+            Self::Stamped => "a wrong time stays with the items that a wrong clock has written",
             Self::Available => "every table serves after the faults end",
             Self::Uninterrupted => "one fault only delays the clients of healthy regions",
             Self::Majority => "a majority can decide, and so can a promoted survivor",

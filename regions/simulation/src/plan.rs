@@ -96,6 +96,8 @@ pub struct WorldPlan {
     /// The name of a region that the operator of the strategies workload adds, and that never starts.
     pub absent_region: Option<&'static str>,
     pub(crate) network: NetworkConditions,
+    /// True if a workload with one fault at a time also has a clock that is wrong meanwhile.
+    pub(crate) sets_clocks_beside_faults: bool,
     /// The resolution of the wall clocks, in ms.
     pub(crate) clock_tick_ms: u64,
     pub(crate) clients_per_region: usize,
@@ -130,6 +132,7 @@ impl WorldPlan {
             down_ms_max: 10_000,
             answer_lost_one_in: 40,
             absent_region: None,
+            sets_clocks_beside_faults: false,
             clock_tick_ms: 1,
             network: NetworkConditions {
                 duplicate_one_in: 2_000,

@@ -271,6 +271,11 @@ impl SimulatedRegion {
         opened.region.cluster().links()
     }
 
+    /// Counts the peers whose clocks the region has sampled.
+    pub(crate) fn known_clocks(&self) -> usize {
+        self.links().iter().filter(|link| link.clock_skew_ms.is_some()).count()
+    }
+
     /// Returns true if the region is connected with all other `members` both ways.
     pub(crate) fn links_are_up(&self, members: &Membership) -> bool {
         let links = self.links();

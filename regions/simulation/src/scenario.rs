@@ -6,6 +6,7 @@
 
 mod application;
 mod archives;
+mod clocks;
 mod cluster;
 mod databases;
 mod disks;
@@ -49,7 +50,7 @@ impl Scenario {
         [disks::ALL, links::ALL, transfers::ALL, cluster::ALL, snapshots::ALL]
             .into_iter()
             .chain(workloads)
-            .chain([retries::ALL, failovers::ALL, archives::ALL])
+            .chain([retries::ALL, failovers::ALL, archives::ALL, clocks::ALL])
             .flatten()
     }
 

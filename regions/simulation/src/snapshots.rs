@@ -42,6 +42,7 @@ use self::sites::Site;
 use crate::coverage::{Coverage, PathKind};
 use crate::events::{Events, ObservedEvent};
 use crate::invariant::{Invariant, Violation};
+use crate::machine::Hardware;
 use crate::network::{Network, RegionIndex};
 use crate::region::WorldHandles;
 use crate::wire::Wire;
@@ -140,7 +141,9 @@ impl SnapshotWorld {
         let network = Network::new(names.iter().map(|_| delays_us()).collect(), plan.network);
         let wire = Rc::new(Wire::new(network, names.clone(), random.next_u64(), None));
         tasks.spawn_local(Rc::clone(&wire).run());
-        let site = |(at, name)| Site::new(name, plan.has_database(at), random.next_u64());
+        let site = |(at, name)| {
+            Site::new(name, Hardware::new(&plan), plan.has_database(at), random.next_u64())
+        };
         let sites = names.into_iter().enumerate().map(site).collect();
         Self {
             plan,
@@ -173,10 +176,12 @@ impl SnapshotWorld {
             self.make_calls(3).await?;
             self.take_images().await?;
             self.change_cuts();
+            self.set_a_clock();
             self.make_calls(6).await?;
             self.inject_fault().await?;
             self.make_calls(6).await?;
             self.check_forks()?;
+            self.correct_clocks();
         }
         self.settle().await?;
         self.try_all_tokens().await

@@ -3,6 +3,7 @@
 mod archives;
 mod backups;
 mod checks;
+mod clocks;
 mod convergence;
 mod copies;
 mod databases;
@@ -101,6 +102,7 @@ pub(crate) struct World {
     /// The regions that have started on a disk that may have lost data.
     regions_with_lost_data: BTreeSet<RegionIndex>,
     incidents: Incidents,
+    clocks: clocks::ClockHistory,
     promotion: Option<promotion::Promotion>,
     director: director::Director,
     clients: Vec<SessionClient>,
@@ -256,6 +258,7 @@ impl World {
             lost_region: None,
             regions_with_lost_data: BTreeSet::new(),
             incidents: Incidents::default(),
+            clocks: clocks::ClockHistory::default(),
             promotion: None,
             director: director::Director::default(),
             backups: BTreeMap::new(),

@@ -25,6 +25,7 @@ use std::io;
 
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_replication::Digester;
+pub use tombolo_replication::clock_skew::is_in_future;
 use tombolo_replication::state_transfer::RecordPosition;
 use tombolo_replication::tentative::CommittedWrites;
 
@@ -64,9 +65,6 @@ const CACHE_BYTES: usize = 8 << 20;
 const REQUEST_LIMITS: ListingLimits =
     ListingLimits { items_max: 16_384, bytes_max: CHUNK_BYTES, row_bytes_max: usize::MAX };
 
-/// The most by which two clocks may differ before one counts as wrong.
-const CLOCK_TOLERANCE_MS: u64 = 60_000;
-
 /// A failure to write a backup. The partial copy has no manifest.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -92,11 +90,6 @@ impl BackupWriteError {
 /// Returns the start of the names of a region's scheduled backups. Their time follows it.
 pub fn scheduled_prefix(cluster: &str, region: &str) -> String {
     format!("scheduled.{cluster}.{region}.")
-}
-
-/// Returns true if only a wrong clock can have dated a backup or a piece at `time_ms`.
-pub fn is_in_future(time_ms: u64, now_ms: u64) -> bool {
-    time_ms > now_ms.saturating_add(CLOCK_TOLERANCE_MS)
 }
 
 /// Writes a backup of `view` into the empty directory `disk`; durable at return. The manifest records

@@ -91,7 +91,8 @@ impl HybridTimestamp {
     }
 
     /// Returns the next stamp, saturating at the largest time. A full counter carries into the milliseconds.
-    const fn next(self) -> Self {
+    #[must_use]
+    pub const fn next(self) -> Self {
         Self { time: self.time.saturating_add(1), ..self }
     }
 }
@@ -140,9 +141,14 @@ impl HybridClock {
         self.last = self.last.max(stamp.time());
     }
 
+    /// Returns the time up to which the clock follows other stamps at wall time `now_ms`.
+    pub fn latest_ms(&self, now_ms: u64) -> u64 {
+        now_ms.saturating_add(self.ahead_ms_max)
+    }
+
     /// Returns the clock's reading, clamped to its bound at wall time `now_ms`.
     fn at(&self, now_ms: u64) -> HybridTimestamp {
-        let latest_ms = now_ms.saturating_add(self.ahead_ms_max);
+        let latest_ms = self.latest_ms(now_ms);
         if self.last.millis() > latest_ms { HybridTimestamp::new(latest_ms, 0) } else { self.last }
     }
 }

@@ -21,6 +21,8 @@ pub struct Delta {
     pub body: DeltaBody,
     /// The term of the global claim whose rank the write keeps, or 0. See [`Self::stamp`].
     pub claim_term: u32,
+    /// The [time](HybridTimestamp::to_bits) of a write whose item is ahead of the clock, or 0. See [`Self::stamp`].
+    pub own_time: u64,
     /// The decisions about lost writes, if the delta settles a conflict.
     pub decisions: Option<Box<ConflictDecisions>>,
     /// The effect on the deadlines. A write that never expires has none.
@@ -58,6 +60,9 @@ impl Delta {
     /// The most writes that a delta may replace or settle per cell.
     pub const REPLACED_MAX: usize = 4096;
 
+    /// The first protocol that reads [`Self::own_time`].
+    pub const OWN_TIME_PROTOCOL_MIN: u8 = 7;
+
     /// Creates a delta for [`Self::supersede`] to fill, or `None` if the data type's writes never lose.
     pub fn empty(data_type: DataType) -> Option<Self> {
         let body = dispatch!(data_type, DataType::<T> => T::empty_delta()?.into());
@@ -66,12 +71,19 @@ impl Delta {
 
     /// Creates a delta that settles no conflict.
     pub fn new(ctx: Vec<Dot>, body: DeltaBody) -> Self {
-        Self { ctx, body, claim_term: 0, decisions: None, deadline: None }
+        Self { ctx, body, claim_term: 0, own_time: 0, decisions: None, deadline: None }
     }
 
-    /// Returns the stamp of the write, given that of its change. The two differ only in the claim term.
+    /// Returns the stamp of the write, given that of its change. The delta may raise its claim term and its time.
     pub fn stamp(&self, of_change: HybridTimestamp) -> HybridTimestamp {
-        of_change.in_epoch(Epoch { claim: self.claim_term, ..of_change.epoch() })
+        let epoch = of_change.epoch();
+        HybridTimestamp::from_bits(of_change.to_bits().max(self.own_time))
+            .in_epoch(Epoch { claim: epoch.claim.max(self.claim_term), ..epoch })
+    }
+
+    /// Returns the id of the write, given that of its change.
+    pub fn write_id(&self, change: WriteId) -> WriteId {
+        WriteId { stamp: self.stamp(change.stamp), ..change }
     }
 
     /// Marks the write `dot` as replaced, in the item or at a path.

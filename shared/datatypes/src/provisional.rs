@@ -16,16 +16,17 @@ impl Delta {
 }
 
 impl ItemState {
-    /// Returns the state as if `delta`, its latest write, had been applied as `written` and not as `provisional`.
+    /// Returns the state as if `delta`, its latest write, had been applied by `change` and not as `provisional`.
     ///
-    /// Returns `None` if `written` is earlier, or another state shares a cell of the write. The caller then applies
+    /// Returns `None` if that write is earlier, or another state shares a cell of the write. The caller then applies
     /// the delta itself.
     pub fn rename_write(
         mut self,
         delta: &Delta,
         provisional: WriteId,
-        written: WriteId,
+        change: WriteId,
     ) -> Option<Self> {
+        let written = delta.write_id(change);
         let keeps_order = written.dot.replica == provisional.dot.replica
             && written.dot.seq >= provisional.dot.seq
             && written.stamp >= provisional.stamp
@@ -48,7 +49,9 @@ impl ItemState {
         if let Some(undo) = &mut self.undo {
             // A write that is not tentative is also in the log's base.
             let last = undo.writes.last_mut().filter(|last| last.written == provisional)?;
-            Arc::get_mut(last)?.written = written;
+            let last = Arc::get_mut(last)?;
+            last.written = written;
+            last.change_time = change.stamp.time();
         }
         self.context.learn(written.dot);
         Some(self)

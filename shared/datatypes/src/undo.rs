@@ -5,6 +5,8 @@
 
 use std::sync::Arc;
 
+use tombolo_causality::HybridTimestamp;
+
 use crate::{Crdt, Delta, ItemState, Operation, WriteId};
 
 /// An item's tentative writes, and its state without them.
@@ -21,10 +23,25 @@ pub struct UndoLog {
 pub struct TentativeWrite {
     /// Its stamp and dot.
     pub written: WriteId,
+    /// The time of its change, under which its request is recorded. It is earlier if the write has [its own](Delta::own_time).
+    pub change_time: HybridTimestamp,
     /// Its effect.
     pub delta: Delta,
     /// The amount that it adds to a counter, whose delta holds only a total. It is 0 for other writes.
     pub increment: i64,
+}
+
+impl TentativeWrite {
+    /// Creates the write that `change` makes with `delta`.
+    pub fn new(change: WriteId, delta: &Delta, increment: i64) -> Self {
+        Self {
+            written: delta.write_id(change),
+            change_time: change.stamp.time(),
+            // The write's stamp now has its rank.
+            delta: Delta { claim_term: 0, own_time: 0, ..delta.clone() },
+            increment,
+        }
+    }
 }
 
 impl UndoLog {

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use tombolo_causality::{Dot, ReplicaId};
-use tombolo_datatypes::{Delta, ItemState, TentativeWrite, UndoLog};
+use tombolo_causality::{Dot, HybridTimestamp, ReplicaId};
+use tombolo_datatypes::{Delta, ItemState, TentativeWrite, UndoLog, WriteId};
 use tombolo_replication::tentative::VoidWrite;
 use tombolo_replication::{ItemKey, Key, TableId};
 
@@ -21,6 +21,8 @@ use crate::{DecodeError, EncodeError};
 const VOID_VERSION: u8 = 1;
 const VOID: &str = "void write";
 const WHAT: &str = "tentative write";
+/// The bit in the kind of a write that is later than its change. Its body then begins with the change's time.
+const WITH_CHANGE_TIME: u8 = 32;
 
 #[derive(Serialize, Deserialize)]
 struct TentativeWriteV1<'a> {
@@ -40,7 +42,7 @@ pub(crate) fn encode_writes(
     writes: &[Arc<TentativeWrite>],
 ) -> Result<Vec<u8>, EncodeError> {
     let mut replicas = ReplicaTable::default();
-    let bodies = collect_exact(writes.iter().map(|it| encode_delta(&it.delta, &mut replicas)))?;
+    let bodies = collect_exact(writes.iter().map(|it| encode_body(it, &mut replicas)))?;
     let wire = writes.iter().zip(&bodies).map(|(write, (kind, body))| {
         check_delta(&write.delta)?;
         let decisions = write.delta.decisions.as_deref();
@@ -57,23 +59,50 @@ pub(crate) fn encode_writes(
     append(WHAT, out, &(replicas.replicas(), wire))
 }
 
+fn encode_body(
+    write: &TentativeWrite,
+    replicas: &mut ReplicaTable,
+) -> Result<(u8, Vec<u8>), EncodeError> {
+    let (kind, body) = encode_delta(&write.delta, replicas)?;
+    if write.change_time == write.written.stamp.time() {
+        return Ok((kind, body));
+    }
+    let head = append(WHAT, Vec::new(), &write.change_time.to_bits())?;
+    Ok((kind | WITH_CHANGE_TIME, [head, body].concat()))
+}
+
+/// Returns the time of the change that has made `written`, and the rest of the write's body.
+fn take_change_time<'a>(
+    wire: &TentativeWriteV1<'a>,
+    written: WriteId,
+) -> Result<(HybridTimestamp, &'a [u8]), DecodeError> {
+    if wire.kind & WITH_CHANGE_TIME == 0 {
+        return Ok((written.stamp.time(), wire.body));
+    }
+    let (bits, rest) = take(WHAT, wire.body)?;
+    require(WHAT, bits < written.stamp.to_bits())?;
+    Ok((HybridTimestamp::from_bits(bits), rest))
+}
+
 fn decode_writes(bytes: &[u8]) -> Result<Vec<Arc<TentativeWrite>>, DecodeError> {
     let (replicas, wire): (Vec<ReplicaId>, Vec<TentativeWriteV1<'_>>) = decode_exact(WHAT, bytes)?;
     let replicas = ReplicaLookup::new(&replicas)?;
     collect_exact(wire.iter().map(|wire| {
         let decisions = wire.decisions.as_ref().map(|it| decode_decisions(it, replicas));
-        let (body, deadline) = decode_delta(wire.kind, wire.body, replicas)?;
+        let written = decode_write_id(wire.written, replicas)?;
+        let (change_time, body) = take_change_time(wire, written)?;
+        let (body, deadline) = decode_delta(wire.kind & !WITH_CHANGE_TIME, body, replicas)?;
         let delta = Delta {
             ctx: replicas.dots(&wire.ctx)?,
             body,
             // The write's own stamp has its rank.
             claim_term: 0,
+            own_time: 0,
             deadline,
             decisions: decisions.transpose()?.map(Box::new),
         };
         check_delta(&delta)?;
-        let written = decode_write_id(wire.written, replicas)?;
-        Ok(Arc::new(TentativeWrite { written, delta, increment: wire.increment }))
+        Ok(Arc::new(TentativeWrite { written, change_time, delta, increment: wire.increment }))
     }))
 }
 

@@ -43,6 +43,12 @@ impl Change {
         if let Body::Items(deltas) = &self.body { deltas } else { &[] }
     }
 
+    /// Returns the latest time that it gives to itself or to an item.
+    pub fn latest_time(&self) -> HybridTimestamp {
+        let own_times = self.deltas().iter().map(|item| item.delta.own_time);
+        HybridTimestamp::from_bits(own_times.fold(self.stamp.to_bits(), u64::max))
+    }
+
     /// Returns true if its author had applied `other`.
     pub(crate) fn has_seen(&self, other: &Dot) -> bool {
         let is_own = other.replica == self.dot.replica && other.seq < self.dot.seq;

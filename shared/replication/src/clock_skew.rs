@@ -2,13 +2,26 @@
 //!
 //! The peer reads its clock at some moment of a round trip, and nobody knows which. If a queue delays the answer by 4 s,
 //! the middle is 2 s off. So a sample is an interval as wide as its round trip, and the estimate is the intersection of
-//! the samples (Marzullo, 1984). Only reporting and expiry use it: a wrong clock never blocks writes.
+//! the samples (Marzullo, 1984). No write waits for a sample.
 
 mod vote;
 
 use tombolo_causality::RegionId;
 
 pub use self::vote::{ClockVote, WrongClock};
+
+/// The most by which a stored time may be ahead before it counts as the work of a wrong clock.
+const FUTURE_TOLERANCE_MS: u64 = 60_000;
+
+/// Returns true if only a wrong clock can have given the time `time_ms` to what exists at `now_ms`.
+pub fn is_in_future(time_ms: u64, now_ms: u64) -> bool {
+    time_ms > present_end_ms(now_ms)
+}
+
+/// Returns the last time that is not [in the future](is_in_future) at `now_ms`.
+pub fn present_end_ms(now_ms: u64) -> u64 {
+    now_ms.saturating_add(FUTURE_TOLERANCE_MS)
+}
 
 /// One round trip that sampled the peer's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

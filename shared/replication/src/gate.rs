@@ -206,6 +206,7 @@ pub(crate) fn delta_protocol_min(delta: &Delta) -> u8 {
     (delta.body.data_type().protocol_min())
         .max(needs(Ttl::PROTOCOL_MIN, delta.deadline.is_some()))
         .max(needs(crate::ClaimTerm::PROTOCOL_MIN, delta.claim_term > 0))
+        .max(needs(Delta::OWN_TIME_PROTOCOL_MIN, delta.own_time > 0))
         .max(needs(Delta::KEPT_DEADLINES_PROTOCOL_MIN, delta.keeps_deadlines()))
         .max(needs(Delta::EXPIRY_PROTOCOL_MIN, delta.is_expiry()))
         .max(needs(ItemLimits::CLEARING_PROTOCOL_MIN, delta.clears_leaves()))

@@ -177,6 +177,11 @@ impl LedgerRecord {
         Some(Self { record, dot: change.dot, stamp: change.stamp.time(), tentative })
     }
 
+    /// Returns true if `write` is the request's, or a rewrite of its claim, which keeps only the time.
+    pub fn has_made(&self, write: WriteId) -> bool {
+        write.dot == self.dot || write.stamp.time() == self.stamp
+    }
+
     /// Returns true if a failover has voided the request's write, which frees its key.
     pub fn is_void(&self, catalog: &Catalog) -> bool {
         let Some((table, epoch)) = self.tentative else { return false };

@@ -15,6 +15,7 @@ mod expiry;
 mod full_tables;
 mod functions;
 mod horizon;
+mod item_stamp;
 mod item_write;
 mod judgement;
 mod losses;

@@ -139,14 +139,15 @@ impl Catalog {
     }
 }
 
-/// Joins a delta into `state` and keeps its undo log current. Returns true if the delta was new.
+/// Joins a delta of `change` into `state` and keeps its undo log current. Returns true if the delta was new.
 pub(crate) fn join(
     resolver: &dyn Resolver,
     state: &mut ItemState,
-    (written, delta): (WriteId, &Delta),
+    (change, delta): (WriteId, &Delta),
     tentative: Option<TentativeItem>,
     horizon: Horizon<'_>,
 ) -> bool {
+    let written = delta.write_id(change);
     if tentative.is_none() && state.undo_log().is_none() || state.context().contains(&written.dot) {
         return resolver.join(state, written, delta);
     }
@@ -165,7 +166,7 @@ pub(crate) fn join(
     // A tentative write may have extended the deadline of the base.
     base.collect_for(delta, if writes.is_empty() { horizon } else { horizon.vector.into() });
     if let Some(TentativeItem { increment, .. }) = tentative {
-        writes.push(Arc::new(TentativeWrite { written, delta: delta.clone(), increment }));
+        writes.push(Arc::new(TentativeWrite::new(change, delta, increment)));
         // A state transfer can bring a later epoch's write before the log brings this one.
         sort(&mut writes);
     } else {

@@ -32,11 +32,11 @@ use crate::recovery::backups::Backups;
 use crate::recovery::verification::Verifier;
 use crate::status::archive_hold::ArchiveHold;
 use crate::status::feed_status::FeedStatus;
-use crate::status::home_clock::HomeClock;
 use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::metrics::RegionMetrics;
 use crate::status::observer::ObserverSlot;
+use crate::status::region_clock::RegionClock;
 use crate::status::transfer_status::TransferStatus;
 
 /// The running actors of one region. Each of its handles, such as [`Self::data`], does one job with them.
@@ -84,7 +84,7 @@ pub struct Actors {
     pub(crate) expired_conflicts: watch::Receiver<Arc<ExpiredConflicts>>,
     pub(crate) anomalies: Arc<ArcSwap<AnomalyLog>>,
     pub(crate) transition_slot: Arc<TransitionSlot>,
-    pub(crate) home_clock: Arc<HomeClock>,
+    pub(crate) clock: Arc<RegionClock>,
     pub(crate) threads: Threads,
 }
 

@@ -66,6 +66,7 @@ pub(crate) fn actors(
     let observer_slot = ObserverSlot::default();
     let leader = Addr::new(channel(1).0);
     let voter = Voter { own, record: VoterRecord::default(), is_confirmed: false };
+    let clock = links.region_clock(settings.leader.clock_skew_max);
     let wiring = Wiring {
         settings: &settings,
         start: None,
@@ -87,10 +88,10 @@ pub(crate) fn actors(
             Refusals::new(disk.clone(), None),
             OutageLimit::new(own, &views, 0),
         )),
-        feed: Arc::new(FeedStatus::new(&settings)),
+        feed: Arc::new(FeedStatus::new(&settings, Arc::clone(&clock))),
         archive: Arc::new(ArchiveHold::new(&settings)),
         transition_slot: Arc::default(),
-        home_clock: links.home_clock(settings.leader.clock_skew_max),
+        clock,
         stranded_rule,
         awaits_states: false,
     };
@@ -105,7 +106,7 @@ pub(crate) fn actors(
         expired_conflicts: watch::channel(Arc::default()).1,
         anomalies: Arc::default(),
         transition_slot: wiring.transition_slot,
-        home_clock: wiring.home_clock,
+        clock: wiring.clock,
         audit: Arc::new(Audit::start(&disk, &threads.links)),
         backups: Backups::new(&identity.cluster, own, None, &disk),
         is_first_run: false,

@@ -5,7 +5,6 @@ use tombolo_storage::Store;
 
 use super::retry_while_exhausted;
 use crate::error::StartError;
-use crate::host::clock::wall_ms;
 use crate::peers::links::Links;
 use crate::status::membership_status::MembershipStatus;
 
@@ -22,7 +21,7 @@ pub(super) async fn note(
         findings.cause = Some(LossCause::Restored);
     }
     let view = store.overlay.views().load_full();
-    losses.unrecorded().start(findings, view.catalog().losses(), view.vector(), wall_ms());
+    losses.unrecorded().start(findings, view.catalog().losses(), view.vector(), losses.now_ms());
     if links.count() == 0 {
         losses.unrecorded().suspicion = None;
     }

@@ -17,7 +17,6 @@ use tombolo_storage::with_causes;
 use super::catalog_order::CatalogOrder;
 use super::replicas::Replicas;
 use crate::error::SubmitError;
-use crate::host::clock::wall_ms;
 use crate::leader::RecordLoss;
 
 /// The pause between two attempts.
@@ -37,6 +36,8 @@ pub(crate) struct LossRecorder {
     replicas: Arc<Replicas>,
     order: CatalogOrder,
     disk: Arc<dyn Disk>,
+    /// The most by which a clock may differ from the majority's.
+    skew_max: Duration,
     /// True if the start has left open whether the directory is an old copy, until it turns out to be one.
     is_suspected: bool,
     /// True while the file of unrecorded losses lags behind.
@@ -44,10 +45,15 @@ pub(crate) struct LossRecorder {
 }
 
 impl LossRecorder {
-    pub(crate) fn new(replicas: Arc<Replicas>, order: CatalogOrder, disk: Arc<dyn Disk>) -> Self {
+    pub(crate) fn new(
+        replicas: Arc<Replicas>,
+        order: CatalogOrder,
+        disk: Arc<dyn Disk>,
+        skew_max: Duration,
+    ) -> Self {
         let is_suspected =
             replicas.losses.unrecorded().suspicion.is_some() && !replicas.has_amnesia();
-        Self { replicas, order, disk, is_suspected, is_unstored: false }
+        Self { replicas, order, disk, skew_max, is_suspected, is_unstored: false }
     }
 
     /// Works until nothing is left to record, or the region has caught up with every member.
@@ -100,7 +106,9 @@ impl LossRecorder {
              `tombolo doctor` shows how to replace its data directory"
         );
         let region = replicas.own.region;
-        let loss = Loss { at_ms: wall_ms().max(after_ms + 1), region, cause: LossCause::Voided };
+        replicas.links.await_clocks(self.skew_max).await;
+        let loss =
+            Loss { at_ms: self.clock_ms().max(after_ms + 1), region, cause: LossCause::Voided };
         while !replicas.views.load().catalog().losses().has_voided(region, after_ms) {
             if self.may_record(loss.cause.protocol_min()) && self.catch_up_with_a_peer().await {
                 let Err(error) = self.record(loss).await else { return };
@@ -129,6 +137,7 @@ impl LossRecorder {
             return;
         }
         self.excuse_joining();
+        self.correct_dates().await;
         for loss in self.due() {
             if let Err(error) = self.record(loss).await {
                 tracing::debug!(%error, "cannot record a possible loss of writes; retrying");
@@ -138,13 +147,24 @@ impl LossRecorder {
         self.store().await;
     }
 
+    /// Dates the losses by the majority's clock, and stores that.
+    async fn correct_dates(&mut self) {
+        self.replicas.links.await_clocks(self.skew_max).await;
+        self.replicas.losses.correct_dates(self.clock_ms(), self.skew_max);
+        self.store().await;
+    }
+
+    fn clock_ms(&self) -> u64 {
+        self.replicas.links.undisputed_ms(self.skew_max)
+    }
+
     /// Returns the losses that need a record now. It drops the removals that have failed or are recorded elsewhere.
     fn due(&self) -> Vec<Loss> {
         let view = self.replicas.views.load();
         let catalog = view.catalog();
+        let now_ms = self.replicas.losses.now_ms();
         let losses = &mut self.replicas.losses.unrecorded().losses;
-        losses
-            .retain(|loss| !loss.has_lapsed(catalog, wall_ms()) && !catalog.losses().covers(*loss));
+        losses.retain(|loss| !loss.has_lapsed(catalog, now_ms) && !catalog.losses().covers(*loss));
         losses.iter().copied().filter(|loss| loss.has_happened(catalog)).collect()
     }
 
@@ -162,7 +182,7 @@ impl LossRecorder {
         let agreement = self.order.agreement.status();
         let mut unrecorded = self.replicas.losses.notice(&self.replicas.views.load());
         if agreement.has_earlier_voter {
-            unrecorded.notice_earlier_voter(wall_ms());
+            unrecorded.notice_earlier_voter(self.replicas.losses.now_ms());
         }
         if !self.order.membership_status.is_member() {
             unrecorded.excuse(self.replicas.own.region);

@@ -35,9 +35,9 @@ impl<'a> Data<'a> {
     }
 
     /// The clock that stamps changes, in ms since 1970. It follows other regions up to
-    /// `leader.clock_skew_ms_max` ahead of the wall clock.
+    /// `leader.clock_skew_ms_max` ahead of [`Self::clock_ms`].
     pub fn hybrid_clock_ms(self) -> u64 {
-        let now_ms = self.now_ms();
+        let now_ms = self.clock_ms();
         let latest_ms = self.view().stamp_floor().millis();
         let ahead_ms_max = clock::ms(self.0.settings().leader.clock_skew_max);
         latest_ms.clamp(now_ms, now_ms.saturating_add(ahead_ms_max))
@@ -213,7 +213,7 @@ impl<'a> Data<'a> {
     /// Returns the current view, and the time up to which deadlines have passed as of that view. Fails if a state
     /// transfer may have left the view incomplete.
     pub fn timed_view(self) -> Result<(Arc<View>, u64), RequestError> {
-        let clock_ms = self.0.home_clock.view_ms();
+        let clock_ms = self.0.clock.view_ms();
         let view = self.complete_view()?;
         let expiry_ms = view.catalog().expiry_ms(clock_ms);
         Ok((view, expiry_ms))
@@ -221,7 +221,7 @@ impl<'a> Data<'a> {
 
     /// Returns this region's time, or its peers' if they dispute it, in ms since 1970.
     pub fn clock_ms(self) -> u64 {
-        self.0.links.undisputed_ms(self.0.settings().leader.clock_skew_max)
+        self.0.clock.now_ms()
     }
 
     /// Waits until the writes that the leader has taken so far are visible.

@@ -10,7 +10,6 @@ use tombolo_storage::{Exhausted, Lease};
 use crate::boot::actors::Actors;
 use crate::boot::start_record;
 use crate::error::{Impairment, RouteError, SubmitError};
-use crate::host::clock;
 
 /// A follower takes requests for this long after it began its last successful poll.
 pub(crate) const POLL_AGE_MAX: Duration = Duration::from_millis(500);
@@ -106,7 +105,7 @@ impl<'a> Health<'a> {
 
     /// Returns true if `anomaly` was found within the life of a key. A correction still has its key then.
     pub fn is_recent(self, anomaly: &Anomaly) -> bool {
-        let age = Duration::from_millis(clock::wall_ms().saturating_sub(anomaly.found_at_ms));
+        let age = Duration::from_millis(self.0.clock.now_ms().saturating_sub(anomaly.found_at_ms));
         age < self.0.settings.requests.idempotency_ttl
     }
 

@@ -8,7 +8,6 @@ use tombolo_protocol::seal;
 use tombolo_storage::{SPACE_RETRY_INTERVAL, StorageError};
 
 use super::LeaderActor;
-use crate::host::clock::wall_ms;
 
 /// The items of one announcement. They are few, because a page of the feed holds whole changes.
 const ANNOUNCEMENT_ITEMS: usize = 16;
@@ -39,7 +38,7 @@ impl LeaderActor {
         while self.overlay.has_unannounced() {
             let items = self.overlay.take_unannounced(ANNOUNCEMENT_ITEMS);
             let count = items.len();
-            match self.machine.announce(wall_ms(), items) {
+            match self.machine.announce(self.clock.now_ms(), items) {
                 Ok(change) => {
                     self.overlay.stage(&seal(change)?, [])?;
                     self.metrics.changes_local.inc();

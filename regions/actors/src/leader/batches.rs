@@ -20,7 +20,7 @@ use super::scheduled::{Items, Requests, ReservedMemory, Scheduled};
 use super::scheduling::Paced;
 use super::{AnsweredItems, LeaderActor, WriteAnswer, send_reply};
 use crate::error::SubmitError;
-use crate::host::clock::{instant, wall_ms};
+use crate::host::clock::instant;
 use crate::status::metrics::WriteTimes;
 
 /// Asks for the next slice of a batch. An error concerns all entries that are left.
@@ -229,8 +229,9 @@ impl SubmitSlice {
         let mut answered = Vec::new();
         for (place, entries) in self.batch.tables.iter_mut().enumerate() {
             while entries.has_slice() && !leader.is_failed {
+                let now_ms = leader.clock.now_ms();
                 let sub_batch = leader.with_deletions(ctx, |machine, deletions| {
-                    machine.decide_sub_batch(wall_ms(), entries, deletions)
+                    machine.decide_sub_batch(now_ms, entries, deletions)
                 });
                 let is_written = matches!(sub_batch, Ok(SubBatch::Written(_)));
                 answered.push((place, stage_sub_batch(entries, sub_batch, None, leader, ctx)));
@@ -311,7 +312,7 @@ fn finish_sub_batch(
     let sub_batch = if preparation.deletes_expired() {
         Err(leader.stage_deletions(entries.command(), preparation, ctx).err()?)
     } else {
-        leader.machine.finish_sub_batch(wall_ms(), entries, preparation)
+        leader.machine.finish_sub_batch(leader.clock.now_ms(), entries, preparation)
     };
     Some(stage_sub_batch(entries, sub_batch, encoded, leader, ctx))
 }

@@ -16,7 +16,7 @@ use super::scheduled::{Items, Requests, ReservedMemory, Scheduled};
 use super::scheduling::Paced;
 use super::{AnsweredItems, CommitWaiter, LeaderActor, WriteAnswer, send_reply};
 use crate::error::SubmitError;
-use crate::host::clock::{instant, wall_ms};
+use crate::host::clock::instant;
 use crate::status::metrics::WriteTimes;
 
 /// The current state of each item of a command.
@@ -83,7 +83,8 @@ impl Submit {
         };
         let claimed = command.only_item().filter(|_| command.claim > 0);
         if let (Some(claimed), [Some(state)]) = (claimed, states.as_mut_slice()) {
-            match leader.machine.rewrite_claim(wall_ms(), (&claimed.item, state), command.claim) {
+            let now_ms = leader.clock.now_ms();
+            match leader.machine.rewrite_claim(now_ms, (&claimed.item, state), command.claim) {
                 Ok(None) => {}
                 Ok(Some((change, after))) => {
                     *state = Arc::new(after);
@@ -141,7 +142,8 @@ impl Submit {
                 };
             }
             Some(prepared) => {
-                let decided = leader.machine.finish(wall_ms(), &self.command, prepared.preparation);
+                let now_ms = leader.clock.now_ms();
+                let decided = leader.machine.finish(now_ms, &self.command, prepared.preparation);
                 free_elsewhere(self.command);
                 (decided, prepared.encoded)
             }
@@ -152,9 +154,10 @@ impl Submit {
                     Paced::Prepare(submit) => return submit.prepare(ticket, states, leader, ctx),
                     Paced::Held => return,
                 };
+                let now_ms = leader.clock.now_ms();
                 // The command's own answer waits for the deletions of its expired items.
                 let deleted = leader.with_deletions(ctx, |machine, deletions| {
-                    machine.delete_expired(wall_ms(), &self.command, &mut states, deletions)
+                    machine.delete_expired(now_ms, &self.command, &mut states, deletions)
                 });
                 if let Err(refusal) = deleted {
                     return leader.refuse(refusal, self.reply);
@@ -163,7 +166,7 @@ impl Submit {
                     return send_reply(self.reply, Err(SubmitError::Unknown));
                 }
                 let states: PerItem<_> = states.iter().map(Option::as_deref).collect();
-                (leader.machine.decide(wall_ms(), self.command, &states), None)
+                (leader.machine.decide(now_ms, self.command, &states), None)
             }
         };
         let Self { enqueued, reply, .. } = self;

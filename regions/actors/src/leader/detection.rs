@@ -10,7 +10,7 @@ use tokio::time::sleep;
 use tombolo_storage::{CommitGroup, Detector};
 
 use super::CommitListener;
-use crate::host::clock;
+use crate::status::region_clock::RegionClock;
 
 /// The time for which notes gather. A hot counter has some in each commit.
 const GATHERING: Duration = Duration::from_millis(250);
@@ -19,6 +19,7 @@ const GATHERING: Duration = Duration::from_millis(250);
 #[derive(Debug)]
 pub(crate) struct Detection {
     detector: Detector,
+    clock: Arc<RegionClock>,
     signal: Arc<NoteSignal>,
     is_failing: bool,
 }
@@ -35,8 +36,8 @@ impl CommitListener for NoteSignal {
 }
 
 impl Detection {
-    pub(crate) fn new(detector: Detector) -> Self {
-        Self { detector, signal: Arc::default(), is_failing: false }
+    pub(crate) fn new(detector: Detector, clock: Arc<RegionClock>) -> Self {
+        Self { detector, clock, signal: Arc::default(), is_failing: false }
     }
 
     /// Returns the listener that the leader must call.
@@ -59,7 +60,7 @@ impl Detection {
         if crate::planted::skips_detection() {
             return;
         }
-        let result = self.detector.run(clock::wall_ms());
+        let result = self.detector.run(self.clock.now_ms());
         if let Err(error) = &result {
             if !self.is_failing {
                 let error = error as &dyn std::error::Error;

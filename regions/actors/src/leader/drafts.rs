@@ -8,7 +8,6 @@ use tombolo_replication::{Catalog, RunningHash};
 
 use super::LeaderActor;
 use crate::error::SubmitError;
-use crate::host::clock::wall_ms;
 
 /// Drafts `command` as the next change of `stream`. The region must have applied `frontier`.
 #[derive(Debug, Message)]
@@ -58,9 +57,13 @@ impl Handler<DraftChange> for LeaderActor {
         let request =
             if let CatalogCommand::Table(table) = &command { table.request } else { None };
         let draft = match self.repeated(request) {
-            Ok(None) => {
-                self.machine.draft(wall_ms(), stream, &basis, self.membership.founding(), command)
-            }
+            Ok(None) => self.machine.draft(
+                self.clock.now_ms(),
+                stream,
+                &basis,
+                self.membership.founding(),
+                command,
+            ),
             Ok(Some((record, _))) => Ok(CatalogDraft::Unchanged(Some(record.dot))),
             Err(SubmitError::Refused(refusal)) => Err(refusal),
             Err(error) => return super::send_reply(reply, Err(error)),

@@ -19,10 +19,10 @@ use tombolo_storage::{CommitGroup, View};
 
 use super::LeaderActor;
 use crate::host::Task;
-use crate::status::home_clock::HomeClock;
 use crate::status::membership_view::MembershipView;
 use crate::status::metrics::RegionMetrics;
 use crate::status::observer::ObserverSlot;
+use crate::status::region_clock::RegionClock;
 
 /// Learns of each commit on the leader's thread, so it must return at once. A node without the lease has no leader,
 /// and calls no listener.
@@ -73,7 +73,7 @@ pub struct LimitedTable {
 #[derive(Debug)]
 pub struct CommitContext {
     pub(crate) own: RegionId,
-    pub(crate) clock: Arc<HomeClock>,
+    pub(crate) clock: Arc<RegionClock>,
     pub(crate) membership: Arc<MembershipView>,
     pub(crate) metrics: Arc<RegionMetrics>,
 }

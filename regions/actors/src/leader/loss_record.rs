@@ -6,7 +6,6 @@ use tombolo_replication::Loss;
 
 use super::{CommitWaiter, LeaderActor, send_reply};
 use crate::error::SubmitError;
-use crate::host::clock::wall_ms;
 
 /// Records a loss. The reply comes once the record is durable.
 #[derive(Debug, Message)]
@@ -27,7 +26,7 @@ impl Handler<RecordLoss> for LeaderActor {
         if self.has_unstaged_change() {
             return send_reply(reply, Err(SubmitError::Overloaded));
         }
-        match self.machine.record_loss(wall_ms(), loss) {
+        match self.machine.record_loss(self.clock.now_ms(), loss) {
             Ok(change) => {
                 let waiter = CommitWaiter::Other(Box::new(|result| send_reply(reply, result)));
                 self.stage(change, None, ctx, waiter);

@@ -14,7 +14,6 @@ use tombolo_storage::Prefetched;
 
 use super::{CommitWaiter, LeaderActor, OpenDelivery};
 use crate::error::SubmitError;
-use crate::host::clock::wall_ms;
 use crate::status::metrics::WriteTimes;
 
 /// Applies remote changes, given in causal order. The reply comes once they are staged and the leader has
@@ -80,7 +79,7 @@ impl Handler<ProposeHorizon> for LeaderActor {
             // The next round proposes it again.
             return;
         }
-        match self.machine.decide_horizon(wall_ms(), horizon, due_ms) {
+        match self.machine.decide_horizon(self.clock.now_ms(), horizon, due_ms) {
             Ok(None) => {}
             Ok(Some(change)) => {
                 let dot = change.dot;

@@ -12,7 +12,7 @@ use tombolo_replication::scheduler::Ticket;
 
 use super::LeaderActor;
 use crate::host;
-use crate::host::clock::{instant, wall_ms};
+use crate::host::clock::instant;
 
 #[derive(Debug)]
 pub(crate) struct PreparedWrite {
@@ -70,8 +70,9 @@ impl LeaderActor {
         preparation: Preparation,
         ctx: &mut Context<Self>,
     ) -> Result<(), WriteRefusal> {
+        let now_ms = self.clock.now_ms();
         self.with_deletions(ctx, |machine, deletions| {
-            machine.finish_deletions(wall_ms(), command, preparation, deletions)
+            machine.finish_deletions(now_ms, command, preparation, deletions)
         })
     }
 }

@@ -29,7 +29,7 @@ use super::scheduled::{Items, ReservedMemory, Scheduled};
 use super::scheduling::Paced;
 use super::{AnsweredItems, LeaderActor, WriteAnswer, send_reply};
 use crate::error::{RequestError, SubmitError};
-use crate::host::clock::{instant, wall_ms};
+use crate::host::clock::instant;
 use crate::status::metrics::WriteTimes;
 
 /// Code that runs in the leader.
@@ -367,16 +367,17 @@ impl LeaderTable<'_> {
             }
             self.work = work;
         }
+        let now_ms = self.leader.clock.now_ms();
         let machine = &mut self.leader.machine;
         let (decided, encoded) = match self.prepared.take() {
             Some(prepared) if !prepared.preparation.deletes_expired() => {
-                let decided = machine.finish(wall_ms(), &command, prepared.preparation);
+                let decided = machine.finish(now_ms, &command, prepared.preparation);
                 free_elsewhere(command);
                 (decided, prepared.encoded)
             }
             _ => {
                 let states: PerItem<_> = states.iter().map(Option::as_deref).collect();
-                (machine.decide(wall_ms(), command, &states), None)
+                (machine.decide(now_ms, command, &states), None)
             }
         };
         let mut decided = decided.map_err(|refusal| {

@@ -11,7 +11,6 @@ use tombolo_storage::{ItemLookup, Needed, Overlay, Prefetched, StorageError};
 use super::scheduled::{Items, Scheduled};
 use super::{CommitWaiter, LeaderActor, send_reply};
 use crate::error::SubmitError;
-use crate::host::clock::wall_ms;
 
 /// Prunes idle items. The reply is the number of ended conflicts, and comes when the change is durable.
 #[derive(Debug, Message)]
@@ -41,7 +40,7 @@ impl Scheduled for Prune {
         let command = WriteCommand { items, commit_point, clock_ms, ..WriteCommand::default() };
         let pruned = leader.admitted_states(&command, &prefetched).and_then(|states| {
             leader.check_unconfirmed(&command, &states)?;
-            Ok(leader.machine.prune(wall_ms(), &command, prunings, &states)?)
+            Ok(leader.machine.prune(leader.clock.now_ms(), &command, prunings, &states)?)
         });
         match pruned {
             Ok(Some(Pruned { decided, conflicts })) => {

@@ -8,7 +8,6 @@ use tombolo_storage::StorageError;
 
 use super::LeaderActor;
 use crate::error::SubmitError;
-use crate::host::clock::wall_ms;
 
 impl LeaderActor {
     /// Stages the record if it is due, and commits it soon.
@@ -32,7 +31,7 @@ impl LeaderActor {
             return Ok(());
         }
         // The state machine refuses the record only if it refuses every change, and tells those writers why.
-        if let Ok(Some(change)) = self.machine.record_start(wall_ms()) {
+        if let Ok(Some(change)) = self.machine.record_start(self.clock.now_ms()) {
             self.overlay.stage(&seal(change)?, [])?;
             self.overlay.record_catalog(self.machine.catalog());
             self.metrics.changes_local.inc();

@@ -5,7 +5,7 @@
 
 use core::time::Duration;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tombolo_causality::HybridTimestamp;
 use tombolo_protocol::decode_position;
@@ -13,7 +13,8 @@ use tombolo_replication::retention::FeedAllowance;
 use tombolo_settings::Settings;
 use tombolo_storage::journal::JournalReader;
 
-use crate::host::clock::{monotonic_ms, ms, wall_ms};
+use crate::host::clock::{monotonic_ms, ms};
+use crate::status::region_clock::RegionClock;
 
 /// The part of the past that the change feed covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +32,9 @@ pub struct FeedExtent {
 #[derive(Debug)]
 pub(crate) struct FeedStatus {
     segment_bytes: u64,
+    clock: Arc<RegionClock>,
+    /// The monotonic time at which this run began.
+    started_ms: u64,
     state: Mutex<FeedState>,
 }
 
@@ -39,14 +43,17 @@ struct FeedState {
     allowance: FeedAllowance,
     /// The last time at which each segment was seen open, in monotonic ms.
     open_at_ms: BTreeMap<u64, u64>,
-    /// The time of the region's first change, or else of this start, in ms since 1970.
+    /// The time of the region's first change in ms since 1970, or `u64::MAX` if it is unknown.
     began_ms: u64,
     /// The last time at which a state transfer was seen running, in monotonic ms.
     transferred_at_ms: Option<u64>,
 }
 
 impl FeedStatus {
-    pub(crate) fn new(Settings { changes, journal, .. }: &Settings) -> Self {
+    pub(crate) fn new(
+        Settings { changes, journal, .. }: &Settings,
+        clock: Arc<RegionClock>,
+    ) -> Self {
         let bytes_max = changes.bytes_max.unwrap_or(u64::MAX);
         let state = FeedState {
             allowance: FeedAllowance::new(
@@ -55,10 +62,11 @@ impl FeedStatus {
                 journal.journal_bytes_max,
             ),
             open_at_ms: BTreeMap::new(),
-            began_ms: wall_ms(),
+            began_ms: u64::MAX,
             transferred_at_ms: None,
         };
-        Self { segment_bytes: journal.segment_bytes, state: Mutex::new(state) }
+        let segment_bytes = journal.segment_bytes;
+        Self { segment_bytes, clock, started_ms: monotonic_ms(), state: Mutex::new(state) }
     }
 
     pub(crate) fn allowance(&self) -> FeedAllowance {
@@ -93,8 +101,13 @@ impl FeedStatus {
         // Stamps date only the segments of earlier runs: a change may arrive long after its stamp.
         match self.state().open_at_ms.range(..=segment).next_back() {
             Some((_, open_at_ms)) => now_ms.saturating_sub(*open_at_ms),
-            None => wall_ms().saturating_sub(stamp.millis()),
+            None => self.age_before_start_ms(now_ms, stamp.millis()),
         }
+    }
+
+    /// Returns the age of what an earlier run has stamped at `stamp_ms`. A wrong stamp cannot make it younger than this run.
+    fn age_before_start_ms(&self, now_ms: u64, stamp_ms: u64) -> u64 {
+        self.clock.now_ms().saturating_sub(stamp_ms).max(now_ms.saturating_sub(self.started_ms))
     }
 
     pub(crate) fn extent(&self, journal: &JournalReader) -> FeedExtent {
@@ -102,7 +115,8 @@ impl FeedStatus {
         let bytes = journal.retained_bytes();
         let released_age_ms = self.released_age_ms(now_ms, journal);
         let state = self.state();
-        let journal_ms = released_age_ms.unwrap_or(wall_ms().saturating_sub(state.began_ms));
+        let journal_ms =
+            released_age_ms.unwrap_or_else(|| self.age_before_start_ms(now_ms, state.began_ms));
         let transfer_ms = state.transferred_at_ms.map_or(u64::MAX, |at| now_ms.saturating_sub(at));
         FeedExtent {
             reach: Duration::from_millis(journal_ms.min(transfer_ms)),

@@ -1,5 +1,9 @@
 //! The loss status holds the [losses that this region has yet to record](UnrecordedLosses), and keeps their file current.
+//!
+//! A start notices a loss before any peer has told its time. So the dates count from the start's, which a majority can correct.
 
+use core::sync::atomic::{AtomicU64, Ordering};
+use core::time::Duration;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use arc_swap::ArcSwap;
@@ -10,7 +14,7 @@ use tombolo_storage::disk::Disk;
 use tombolo_storage::{StorageError, View, unrecorded_losses};
 
 use crate::host;
-use crate::host::clock::wall_ms;
+use crate::host::clock::{monotonic_ms, ms, wall_ms};
 
 #[derive(Debug)]
 pub(crate) struct LossStatus {
@@ -19,12 +23,42 @@ pub(crate) struct LossStatus {
     /// The content of the file, or `None` while that is unknown.
     stored: Mutex<Option<UnrecordedLosses>>,
     added: Notify,
+    /// The start of this run, in ms since 1970 and on the monotonic clock.
+    started_at_ms: AtomicU64,
+    started_monotonic_ms: u64,
 }
 
 impl LossStatus {
     pub(crate) fn new(disk: Arc<dyn Disk>) -> Self {
         let stored = Mutex::new(Some(UnrecordedLosses::default()));
-        Self { disk, unrecorded: Mutex::default(), stored, added: Notify::new() }
+        Self {
+            disk,
+            unrecorded: Mutex::default(),
+            stored,
+            added: Notify::new(),
+            started_at_ms: wall_ms().into(),
+            started_monotonic_ms: monotonic_ms(),
+        }
+    }
+
+    /// Returns the date of a loss that is noticed now.
+    pub(crate) fn now_ms(&self) -> u64 {
+        let uptime_ms = monotonic_ms() - self.started_monotonic_ms;
+        self.started_at_ms.load(Ordering::Relaxed) + uptime_ms
+    }
+
+    /// Corrects the dates if the region's clock, which reads `clock_ms`, disputes them by more than `skew_max`.
+    ///
+    /// A date identifies its loss, so the caller must [store](Self::store) it before the loss is recorded.
+    pub(crate) fn correct_dates(&self, clock_ms: u64, skew_max: Duration) {
+        let mut unrecorded = self.unrecorded();
+        let run = self.started_at_ms.load(Ordering::Relaxed)..=self.now_ms();
+        let latest_ms = unrecorded.losses.iter().map(|loss| loss.at_ms).max().unwrap_or(0);
+        if run.end().abs_diff(clock_ms).max(latest_ms.saturating_sub(clock_ms)) > ms(skew_max) {
+            let uptime_ms = run.end() - run.start();
+            self.started_at_ms.store(clock_ms.saturating_sub(uptime_ms), Ordering::Relaxed);
+            unrecorded.correct_dates(run, clock_ms);
+        }
     }
 
     /// Reads what the last run has left.
@@ -60,7 +94,7 @@ impl LossStatus {
 
     /// Notes that `region` is about to be removed as lost. Returns `None` if that is noted already.
     pub(crate) fn add_removal(&self, region: RegionId) -> Option<Loss> {
-        let loss = Loss { at_ms: wall_ms(), region, cause: LossCause::Removed };
+        let loss = Loss { at_ms: self.now_ms(), region, cause: LossCause::Removed };
         let mut unrecorded = self.unrecorded();
         if unrecorded.has_loss_of(region) {
             return None;
@@ -75,7 +109,7 @@ impl LossStatus {
         let cause = LossCause::Partial;
         let mut unrecorded = self.unrecorded();
         if !unrecorded.losses.iter().any(|loss| loss.region == region && loss.cause == cause) {
-            unrecorded.add(Loss { at_ms: wall_ms(), region, cause });
+            unrecorded.add(Loss { at_ms: self.now_ms(), region, cause });
             self.added.notify_one();
         }
     }
@@ -93,7 +127,7 @@ impl LossStatus {
     /// Looks for a loss of the own directory in `view`, and returns the status.
     pub(crate) fn notice(&self, view: &View) -> MutexGuard<'_, UnrecordedLosses> {
         let mut unrecorded = self.unrecorded();
-        unrecorded.notice_writes(view.catalog().losses(), view.vector(), wall_ms());
+        unrecorded.notice_writes(view.catalog().losses(), view.vector(), self.now_ms());
         unrecorded
     }
 

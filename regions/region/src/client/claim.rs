@@ -188,7 +188,7 @@ impl ClientCall<'_> {
             return Ok(epoch < latest.epoch());
         }
         // Without the journal, a claim has lost if it is still beside the latest write, or that has another leader's term.
-        let is_beside = state.write_ids().iter().any(|write| write.stamp.time() == record.stamp);
+        let is_beside = state.write_ids().iter().any(|write| record.has_made(*write));
         let view = self.region.data().view();
         let has_led = view.catalog().has_led(record.dot.replica, latest.epoch().claim);
         Ok(is_beside || has_led == Some(false))

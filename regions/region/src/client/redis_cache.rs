@@ -34,7 +34,7 @@ impl RestrictedRegion {
 
     /// Records a read of a Redis key, which keeps it in its cache.
     pub fn touch(&self, table: &str, key: &Key, now_ms: u64) {
-        self.0.redis_cache().usage.reads.record(table, key, now_ms);
+        self.0.redis_cache().touch_at(table, key, now_ms);
     }
 
     /// Returns the id of a cache that this region writes, and the size of the writes that may go to the leader together.

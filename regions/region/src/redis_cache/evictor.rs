@@ -54,7 +54,9 @@ struct EvictionRound {
     due_bytes: u64,
     share: KeyShare,
     earliest_write_ms: Option<u64>,
-    now_ms: u64,
+    /// The time up to which deadlines have passed.
+    expiry_ms: u64,
+    clock_ms: u64,
 }
 
 impl Evictor {
@@ -127,7 +129,7 @@ impl RedisCache {
             if let Some(written_ms) = round.earliest_write_ms {
                 moved.rewind(written_ms);
             }
-            let victims = moved.take(&round, round.due_bytes, round.share, round.now_ms)?;
+            let victims = moved.take(&round, round.due_bytes, round.share, round.clock_ms)?;
             Ok(victims.map(|victims| (moved, victims)))
         });
         let Some((moved, victims)) = chosen.await? else { return Ok(NextStep::Soon) };
@@ -170,7 +172,6 @@ impl RedisCache {
         let members: Vec<_> =
             self.actors.cluster().members().members().iter().map(|member| member.region).collect();
         let may_write = !self.actors.health().is_catching_up() && self.actors.cluster().is_member();
-        let now_ms = self.actors.data().expiry_ms();
         let mut tables = self.usage.lock();
         let usage = tables.by_id.get_mut(&id)?;
         let fill = usage.fill()?;
@@ -191,7 +192,8 @@ impl RedisCache {
             due_bytes,
             share: usage.duty.share(fill),
             earliest_write_ms: usage.earliest_write_ms.take(),
-            now_ms,
+            expiry_ms: self.actors.data().expiry_ms(),
+            clock_ms: self.actors.data().clock_ms(),
         })
     }
 }
@@ -200,11 +202,11 @@ impl CacheKeys for EvictionRound {
     type Error = StorageError;
 
     fn page(&self, after: &[u8], count: usize) -> Result<Vec<WriteOrderEntry>, StorageError> {
-        self.view.write_order_page(&self.table.id, self.index, after, count, self.now_ms)
+        self.view.write_order_page(&self.table.id, self.index, after, count, self.expiry_ms)
     }
 
     fn read_ms(&self, key: &Key) -> u64 {
-        self.usage.reads.read_ms(self.table.name.as_str(), key)
+        self.usage.reads.read_ms(self.table.name.as_str(), key, self.clock_ms)
     }
 
     fn has_changed(&self, victim: &Victim) -> bool {

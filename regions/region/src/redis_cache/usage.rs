@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::time::{Instant, timeout_at};
 use tombolo_actors::host::{Task, watch};
 use tombolo_actors::{CommitContext, CommitListener, LimitedTable};
+use tombolo_replication::clock_skew::is_in_future;
 use tombolo_replication::intake::DeliveredChange;
 use tombolo_replication::{Catalog, TableId};
 use tombolo_storage::{CommitGroup, ResizedKey, View};
@@ -89,6 +90,15 @@ impl RedisUsage {
         let has_bounds = tables.by_id.values().any(|table| table.fill().is_some());
         self.has_bounds.store(has_bounds, Ordering::Relaxed);
     }
+
+    /// Counts a write as a read if its key is dated in the future, because such a key ranks by its reads alone.
+    fn record_misdated(&self, table: &str, keys: &[ResizedKey], clock_ms: u64) {
+        for key in keys {
+            if key.written_ms.is_some_and(|written_ms| is_in_future(written_ms, clock_ms)) {
+                self.reads.record(table, &key.item.key, clock_ms);
+            }
+        }
+    }
 }
 
 impl CommitListener for RedisUsage {
@@ -102,7 +112,8 @@ impl CommitListener for RedisUsage {
     fn publishing(&self, group: &CommitGroup, context: &CommitContext, publish: &mut dyn FnMut()) {
         let catalog = group.catalog();
         let resized = &group.resized;
-        let now_ms = if resized.is_empty() { 0 } else { catalog.expiry_ms(context.now_ms()) };
+        let clock_ms = if resized.is_empty() { 0 } else { context.now_ms() };
+        let now_ms = catalog.expiry_ms(clock_ms);
         let mut tables = self.lock();
         publish();
         let mut wakes = !Arc::ptr_eq(&tables.catalog, catalog);
@@ -117,6 +128,7 @@ impl CommitListener for RedisUsage {
                 wakes |= table.needs_work();
                 table.advance(now_ms, context.metrics());
                 table.record(keys, context.metrics());
+                self.record_misdated(table.definition.name.as_str(), keys, clock_ms);
                 wakes |= table.needs_work();
             }
         }

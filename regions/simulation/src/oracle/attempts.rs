@@ -16,6 +16,8 @@ pub(crate) struct CountedWrite {
     pub(crate) request: u64,
     pub(crate) item: ItemKey,
     pub(crate) dot: Dot,
+    /// The time of its change.
+    pub(crate) stamp_ms: u64,
     /// The epoch of the table's home, if it has one.
     pub(crate) epoch: u32,
     /// The cluster's protocol, as its author knew it.
@@ -40,7 +42,7 @@ impl Oracle {
     /// Returns the writes of clients that have an effect in a region with `vector`.
     pub(crate) fn counted_within(&self, vector: &VersionVector) -> Vec<CountedWrite> {
         let mut counted = Vec::new();
-        for change in self.streams.values().flatten().map(|known| &known.change) {
+        for change in self.known_changes() {
             let dot = change.dot;
             let Some((_, request)) = requested_by(change) else { continue };
             if !vector.contains(&dot) || self.cuts.voided_by(change).is_some() {
@@ -51,6 +53,7 @@ impl Oracle {
                 request,
                 item: ItemKey { table: delta.table, key: delta.key.clone() },
                 dot,
+                stamp_ms: change.stamp.millis(),
                 epoch: change.stamp.epoch().reign,
                 protocol: self.protocol_at(&change.deps),
                 entries: change.idempotency.as_ref().map(IdempotencyRecord::entries),

@@ -43,8 +43,7 @@ impl Oracle {
     /// Counts the changes within `vector`, by the number of their request and the key of each item.
     pub(crate) fn calls_within(&self, vector: &VersionVector) -> BTreeMap<(u64, Key), usize> {
         let mut calls = BTreeMap::new();
-        let changes = self.streams.values().flatten().map(|known| &known.change);
-        for change in changes.filter(|change| vector.contains(&change.dot)) {
+        for change in self.known_changes().filter(|change| vector.contains(&change.dot)) {
             if let (Some((_, number)), Body::Items(items)) = (requested_by(change), &change.body) {
                 for item in items {
                     *calls.entry((number, item.key.clone())).or_default() += 1;
@@ -101,8 +100,7 @@ impl Oracle {
         let (Body::Items(items), 1..) = (&change.body, change.stamp.epoch().claim) else {
             return None;
         };
-        let mut known = self.streams.values().flatten().map(|known| &known.change);
-        if known.any(|it| {
+        if self.known_changes().any(|it| {
             matches!(it.body, Body::Upgrade(ClaimTerm::PROTOCOL_MIN..))
                 && change.deps.contains(&it.dot)
         }) {
@@ -133,6 +131,22 @@ impl Oracle {
             author.arrival_horizon = self.horizon_at(&seen_by(change), resolver);
         }
         author
+    }
+
+    /// Returns all changes that are durable somewhere.
+    pub(crate) fn known_changes(&self) -> impl Iterator<Item = &Change> {
+        self.streams.values().flatten().map(|known| &*known.change)
+    }
+
+    /// Returns the change `dot`, if it is durable somewhere.
+    pub(crate) fn change(&self, dot: &Dot) -> Option<&Change> {
+        let index = usize::try_from(dot.seq.checked_sub(1)?).ok()?;
+        Some(&self.streams.get(&dot.replica)?.get(index)?.change)
+    }
+
+    /// Returns the protocol that the author of `change` may use.
+    pub(crate) fn protocol_of(&self, change: &Change) -> u8 {
+        self.protocol_at(&seen_by(change))
     }
 
     /// Returns the protocol that a region which has applied `seen` may use, or 0 if none is recorded.

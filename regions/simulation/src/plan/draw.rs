@@ -175,7 +175,7 @@ mod tests {
     #[test]
     fn homes_groups_and_claims_meet_every_way_of_putting_a_region_back() {
         let plans: Vec<_> =
-            (0..2_000).map(|seed| WorldPlan::draw(seed, FixedChoices::NONE)).collect();
+            (0..20_000).map(|seed| WorldPlan::draw(seed, FixedChoices::NONE)).collect();
         for workload in [Workload::Strategies, Workload::Application] {
             let worlds = || plans.iter().filter(|plan| plan.workload == workload);
             for fault in [

@@ -35,6 +35,7 @@ const COMMON: &[FaultKind] = &[
     F::ClockSkewed,
     F::ClockJumpedAhead,
     F::ClockJumpedBack,
+    F::ClockFarAhead,
     F::ClockDrifted,
     F::AnswerLost,
     F::ChangeForged,
@@ -99,6 +100,8 @@ impl WorldPlan {
 
     pub(super) fn draw_faults(&mut self, random: &mut Random) {
         self.faults.clear();
+        self.sets_clocks_beside_faults =
+            matches!(self.workload, Workload::Failovers | Workload::Snapshots) && random.one_in(2);
         match self.workload {
             Workload::Outage => {
                 // The first region leads the agreement. Only the second is always on files.
@@ -160,8 +163,6 @@ impl WorldPlan {
         );
         match fault {
             F::DatabaseRolledBack => !self.has_databases,
-            // The detectors of doubles take a change's stamp for real time.
-            F::ClockJumpedAhead | F::ClockJumpedBack => self.workload == Workload::Retries,
             // A lone region would lose its tables too.
             F::DirectoryLost => self.regions == 1,
             // Both can cost a region its vote, and a lost majority returns only once every member is heard.

@@ -8,7 +8,7 @@ use crate::coverage::{FaultKind as F, PathKind as P};
 pub(super) const ALL: &[Scenario] = &[
     Scenario {
         name: "archives with a clock behind",
-        regions: 3,
+        regions: 2,
         tune: |plan| plan.archive_every_ms = Some(4_000),
         steps: &[
             Ready, Inject(F::ClockJumpedBack, 1), Wait(8_000), Expect(&[], &[P::LeftOutWithItsCause]),

@@ -54,8 +54,10 @@ pub(super) const ALL: &[Scenario] = &[
         name: "a clock ahead behind slow links",
         regions: 3,
         tune: |plan| workload(plan, 15_000),
+        // With a second wrong clock, no majority outvotes the first.
         steps: &[
-            Ready, Inject(F::ClockJumpedAhead, 0), Inject(F::LinkSlow, 0), Inject(F::LinkSlow, 0),
+            Ready, Inject(F::ClockJumpedAhead, 0), Inject(F::ClockJumpedBack, 1), Inject(F::LinkSlow, 0),
+            Inject(F::LinkSlow, 0),
         ],
     },
     Scenario {

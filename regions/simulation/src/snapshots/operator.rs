@@ -1,4 +1,4 @@
-//! The operator takes images, cuts links, and replaces the volumes of stopped regions.
+//! The operator takes images, cuts links, sets clocks, and replaces the volumes of stopped regions.
 //!
 //! It stays inside the fault model: no two processes of a region run at once, and no image is older than its cluster.
 
@@ -6,6 +6,7 @@ use core::time::Duration;
 
 use super::sites::Site;
 use super::{ATTEMPTS_MAX, RETRY, SnapshotWorld};
+use crate::clock::SimulatedClock;
 use crate::coverage::{FaultKind, PathKind};
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
@@ -81,6 +82,21 @@ impl SnapshotWorld {
                 state.network.cut(other, one);
             });
         }
+    }
+
+    /// Sets one clock far ahead, if the plan says so.
+    pub(super) fn set_a_clock(&mut self) {
+        if self.plan.sets_clocks_beside_faults {
+            let site = &self.sites[self.random.index(self.sites.len())];
+            site.hardware.clock.set(SimulatedClock::far_ahead(&mut self.random));
+            self.coverage.fault(FaultKind::ClockFarAhead);
+            let name = site.name;
+            self.log(|| format!("the clock of {name} is days ahead"));
+        }
+    }
+
+    pub(super) fn correct_clocks(&self) {
+        self.sites.iter().for_each(|site| site.hardware.clock.set(SimulatedClock::default()));
     }
 
     pub(super) async fn inject_fault(&mut self) -> Result<(), Violation> {

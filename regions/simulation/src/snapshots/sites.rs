@@ -51,6 +51,7 @@ pub(super) struct Site {
     pub(super) holdings: Holdings,
     /// The images of its volume, the oldest first.
     pub(super) images: Vec<Image>,
+    pub(super) hardware: Rc<Hardware>,
     machine: Option<Rc<Machine>>,
     api: Option<Arc<SiteApi>>,
     /// The number of the process whose failure counts.
@@ -97,12 +98,13 @@ impl Volume {
 }
 
 impl Site {
-    pub(super) fn new(name: RegionId, has_database: bool, seed: u64) -> Self {
+    pub(super) fn new(name: RegionId, hardware: Hardware, has_database: bool, seed: u64) -> Self {
         Self {
             name,
             volume: Volume::empty(has_database, seed),
             holdings: Holdings::default(),
             images: Vec::new(),
+            hardware: Rc::new(hardware),
             machine: None,
             api: None,
             generation: 0,
@@ -193,7 +195,7 @@ impl SnapshotWorld {
     fn spawn(&mut self, at: RegionIndex) -> Starting {
         self.handles.wire.on_process_start(at, Protocols::SUPPORTED);
         let process = ProcessId { region: at, generation: self.sites[at].generation };
-        let on = (&Rc::new(Hardware::new(&self.plan)), &self.handles.wire);
+        let on = (&self.sites[at].hardware, &self.handles.wire);
         let seed = self.random.next_u64();
         let machine = Machine::new(process, on, &self.handles.tasks, &self.plan, seed);
         let start = Box::pin(self.sites[at].volume.start(self.settings(at)));

@@ -15,6 +15,12 @@ impl World {
             return;
         }
         let DirectedFault { kind, region, peer, end } = fault;
+        if self.env.plan.sets_clocks_beside_faults {
+            let wrong = self.env.random.index(self.regions.len());
+            let fault =
+                self.env.random.pick([FaultKind::ClockFarAhead, FaultKind::ClockJumpedBack]);
+            self.inject_and_count(fault, wrong);
+        }
         match kind {
             FaultKind::ProcessKilled | FaultKind::PowerCut => {
                 self.keep_down(region, kind == FaultKind::PowerCut);

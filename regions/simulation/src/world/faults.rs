@@ -2,11 +2,9 @@
 
 use super::World;
 use super::processes::AfterStop;
-use crate::clock::SimulatedClock;
 use crate::coverage::FaultKind;
 use crate::disk::{DiskFault, Lie};
 use crate::network::{Narrowing, RegionIndex};
-use crate::random::Random;
 use crate::region::ProcessState;
 use crate::scheduled_event::{FaultFollowUp, ScheduledEvent};
 use crate::versions::{BOTH, NEWER_ONLY, OLDER, is_earlier};
@@ -154,6 +152,7 @@ impl World {
             FaultKind::ClockSkewed
             | FaultKind::ClockJumpedAhead
             | FaultKind::ClockJumpedBack
+            | FaultKind::ClockFarAhead
             | FaultKind::ClockDrifted => self.inject_clock_fault(fault, region),
             FaultKind::DatabaseAnswersLost
             | FaultKind::DatabaseRestarted
@@ -221,21 +220,6 @@ impl World {
         self.regions[region].protocols = protocols;
         self.restart_gracefully(region);
         true
-    }
-
-    fn inject_clock_fault(&mut self, fault: FaultKind, region: RegionIndex) {
-        let random = &mut self.env.random;
-        let by = |random: &mut Random, max: u64| i64::try_from(random.below(max)).unwrap_or(0);
-        let mut clock = self.regions[region].hardware.clock.get();
-        match fault {
-            FaultKind::ClockSkewed => clock.offset_ms = by(random, 900) - 450,
-            FaultKind::ClockJumpedAhead => clock.offset_ms += jump_ms(random),
-            FaultKind::ClockJumpedBack => clock.offset_ms -= jump_ms(random),
-            _ => clock.drift_ppm = by(random, 400) - 200,
-        }
-        self.regions[region].hardware.clock.set(clock);
-        self.incidents.has_wrong_clock |= fault != FaultKind::ClockDrifted;
-        self.schedule_follow_up(2_000, 20_000, FaultFollowUp::Clock { region });
     }
 
     fn inject_link_fault(&mut self, fault: FaultKind, region: RegionIndex) {
@@ -398,9 +382,7 @@ impl World {
                     repaired.disk.heal();
                 }
             }
-            FaultFollowUp::Clock { region } => {
-                self.regions[region].hardware.clock.set(SimulatedClock::default());
-            }
+            FaultFollowUp::Clock { region } => self.correct_clock(region),
             FaultFollowUp::Resume { region, peer } => self.set_paused(region, peer, false),
             FaultFollowUp::PowerCut { region } => {
                 self.end_process(region, true);
@@ -416,10 +398,4 @@ impl World {
             FaultFollowUp::Takeover(process) => self.take_over(process),
         }
     }
-}
-
-/// Draws a clock jump: mostly seconds, sometimes up to a month.
-fn jump_ms(random: &mut Random) -> i64 {
-    let max = if random.one_in(4) { 30 * 86_400_000 } else { 20_000 };
-    1_500 + i64::try_from(random.below(max)).unwrap_or(0)
 }

@@ -162,7 +162,7 @@ impl World {
         }
         if is_newer(committing.protocols) {
             // A newer process sometimes uses the new frame kind.
-            let newer: Vec<_> = own.into_iter().filter(|_| env.random.one_in(10)).collect();
+            let newer: Vec<_> = own.iter().copied().filter(|_| env.random.one_in(10)).collect();
             for dot in newer {
                 env.coverage.fault(crate::FaultKind::NewerKindWritten);
                 handles.wire.with(|state| state.of_newer_kind.insert(dot));
@@ -180,6 +180,7 @@ impl World {
             );
             env.check(Err(Invariant::I9.violated(detail)));
         }
+        self.check_stamps(region, &own);
     }
 
     fn on_path_taken(&mut self, region: RegionIndex, path: PathKind) {

@@ -211,6 +211,7 @@ impl World {
             Ok(opened) => opened,
             Err(error) => return self.on_start_failed(region, &error),
         };
+        self.clocks.forget_groups(region);
         let starting = &mut self.regions[region];
         let ProcessState::Starting(machine) = replace(&mut starting.state, ProcessState::Down)
         else {

@@ -44,15 +44,11 @@ fn conflicts_of_idle_items_end_and_take_no_value_with_them() {
 
 #[test]
 fn caches_end_within_their_bounds_and_know_their_sizes() {
-    let mut plan = plan_of(&[Workload::Caches], 1);
-    plan.regions = 3;
-    plan.run_ms = 40_000;
-    let outcome = run(&plan);
-    assert_eq!(outcome.violation, None);
-    for goal in [PathKind::RedisEvicted, PathKind::SpaceErased] {
-        assert!(
-            outcome.coverage.paths().any(|(path, count)| path == goal && count > 0),
-            "{goal:?}"
-        );
-    }
+    let long = |seed| {
+        let mut plan = plan_of(&[Workload::Caches], seed);
+        plan.regions = 3;
+        plan.run_ms = 40_000;
+        plan
+    };
+    assert_worlds_hold(1..7, long, &[PathKind::RedisEvicted, PathKind::SpaceErased]);
 }

@@ -84,7 +84,7 @@ fn the_page_of_faults_lists_exactly_the_simulated_faults() {
 fn the_page_of_findings_names_every_bug_that_is_planted() {
     let page = page("FINDINGS.md");
     let planted = planted();
-    assert_eq!(planted.len(), 32);
+    assert_eq!(planted.len(), 34);
     let missing: Vec<_> = planted.iter().filter(|name| !page.contains(**name)).collect();
     assert!(missing.is_empty(), "{missing:?}");
 }

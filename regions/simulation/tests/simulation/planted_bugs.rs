@@ -123,3 +123,13 @@ fn a_start_id_that_is_repeated_is_found() {
 fn a_region_that_serves_beyond_a_cut_is_found() {
     assert_found(Bug::LowCutIgnored, "followers put back while their home is down");
 }
+
+#[test]
+fn a_clock_that_is_used_although_it_is_outvoted_is_found() {
+    assert_found(Bug::OutvotedClockUsed, "retries under a clock that is outvoted");
+}
+
+#[test]
+fn a_stamp_that_spreads_to_other_items_is_found() {
+    assert_found(Bug::StampSpread, "a clock that is corrected");
+}

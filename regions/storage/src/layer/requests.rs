@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use smallvec::SmallVec;
 use tombolo_causality::{Dot, HybridTimestamp};
-use tombolo_datatypes::WriteId;
+use tombolo_datatypes::TentativeWrite;
 use tombolo_replication::idempotency::{IdempotencyKeyHash, LedgerRecord, LedgerUse};
 use tombolo_replication::state_transfer::RecordPosition;
 
@@ -53,9 +53,9 @@ impl RecentRequests {
         }
     }
 
-    /// Frees the key of the request that made `written`, if it had one.
-    pub(crate) fn undo(&mut self, written: WriteId) {
-        self.undone.insert((written.stamp.time(), written.dot));
+    /// Frees the key of the request that made `write`, if it had one.
+    pub(crate) fn undo(&mut self, write: &TentativeWrite) {
+        self.undone.insert((write.change_time, write.written.dot));
     }
 
     pub(crate) fn has_undone(&self, record: &LedgerRecord) -> bool {

@@ -81,7 +81,7 @@ impl Overlay {
         self.frame.add(replica, self.position.streams.get(&replica), &sealed.bytes)?;
         self.position.streams.advance_with(replica, &sealed.bytes, step);
         let floor: &mut HybridTimestamp = &mut self.position.stamp_floor;
-        *floor = sealed.change.stamp.time().max(*floor);
+        *floor = sealed.change.latest_time().max(*floor);
         self.active_journaled_bytes += sealed.bytes.len();
         let mut changes_items = false;
         for (item, state) in states {

@@ -197,7 +197,7 @@ impl Overlay {
             for write in
                 writes.filter(|it| matches!(fate(it.written), Fate::Void | Fate::Forgotten))
             {
-                self.active.requests().undo(write.written);
+                self.active.requests().undo(write);
                 is_undone = true;
             }
             let (state, void) =

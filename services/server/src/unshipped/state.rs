@@ -166,7 +166,7 @@ impl TableScan<'_, '_> {
         tentative: &TentativeWrite,
         is_void: bool,
     ) -> Result<(), UnshippedError> {
-        let TentativeWrite { written, delta, increment } = tentative;
+        let TentativeWrite { written, delta, increment, .. } = tentative;
         if !self.coverage.is_released(&written.dot) {
             return Ok(());
         }

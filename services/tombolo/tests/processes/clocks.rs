@@ -1,21 +1,43 @@
 //! A wrong clock loses no data, blocks no region, and is reported.
 
-use std::time::Duration;
+mod corrected;
+mod outvoted;
 
-use serde_json::json;
+use std::time::{Duration, SystemTime};
+
+use serde_json::{Value, json};
+use tombolo_api::rfc3339;
 use tombolo_settings::Settings;
 
 use crate::state_transfer;
 use crate::support::{Distance, LocalCluster, LocalRegion, eventually, item};
 
 const HALF_AN_HOUR_MS: i64 = 1_800_000;
-const MONTH_MS: i64 = 30 * 86_400_000;
+const DAY_MS: i64 = 86_400_000;
+const MONTH_MS: i64 = 30 * DAY_MS;
 
 /// Restarts a region with its clock shifted by `offset_ms`.
 fn set_clock(cluster: &mut LocalCluster, region: &str, offset_ms: i64) {
     cluster.at_mut(region).stop();
     cluster.at(region).set_clock(offset_ms);
     cluster.at_mut(region).start();
+}
+
+/// Waits until `region` knows that its peers dispute its clock.
+fn await_outvoted(region: &LocalRegion) {
+    eventually("it knows that its own clock is wrong", || {
+        let mut peers = ["a", "b", "c"].into_iter().filter(|peer| *peer != region.name);
+        peers.all(|peer| region.link(peer)["wrong_clock"] == json!([region.name]))
+    });
+}
+
+/// Returns true if `time` is within an hour of the present.
+fn is_present(time: &Value) -> bool {
+    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
+    let hour = Duration::from_hours(1);
+    let [from, until] = [now.saturating_sub(hour), now + hour]
+        .map(|since| rfc3339(since.as_millis().try_into().unwrap()));
+    (from.as_str()..until.as_str()).contains(&time.as_str().unwrap())
 }
 
 /// Sets the clock of `a` ahead and that of `b` behind by `offset_ms`.
@@ -103,10 +125,13 @@ fn a_clock_that_was_a_month_ahead_holds_nobody_up() {
     let mut cluster = LocalCluster::start();
     cluster.at("a").define("notes", "register");
     cluster.converge();
+    // Behind a cut, no majority corrects the stamp.
+    cluster.control_links_of("a", "pause");
     set_clock(&mut cluster, "a", MONTH_MS);
     {
         let [a, b, c] = cluster.all();
         a.put("notes", "k", "ahead");
+        cluster.control_links_of("a", "resume");
         for region in [b, c] {
             wait_visible(region, "k", "ahead");
             eventually("it is known whose clock is wrong", || {
@@ -117,9 +142,7 @@ fn a_clock_that_was_a_month_ahead_holds_nobody_up() {
             // Other clocks advance by at most the maximum clock skew.
             assert!(region.metric("tombolo_clock_ahead_seconds") <= 1.0);
         }
-        eventually("it knows that its own clock is wrong", || {
-            a.link("b")["wrong_clock"] == json!(["a"])
-        });
+        await_outvoted(a);
         b.put("notes", "k", "on top");
         assert!(written_at(b, "k") >= written_at(c, "k"));
         for region in [a, c] {
@@ -154,8 +177,10 @@ fn an_idempotent_request_applies_once_with_a_clock_a_month_behind() {
         let reply = region.client().send("PATCH", &item("hits", "k"), &key, body);
         reply.unwrap().expect(200)
     };
+    cluster.control_links_of("a", "pause");
     set_clock(&mut cluster, "a", -MONTH_MS);
     let first = increment(cluster.at("a"));
+    cluster.control_links_of("a", "resume");
     cluster.converge();
     assert_eq!(increment(cluster.at("b")), first);
     set_clock(&mut cluster, "a", 0);

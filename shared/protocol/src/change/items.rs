@@ -1,7 +1,7 @@
 //! The body of most changes is a list of items, each with these fields in postcard's encoding:
 //!
 //! ```text
-//! table: dot │ key: text │ ctx: [dot] │ kind u8 │ claim term, if the kind says so │ delta: bytes │ decisions: option
+//! table: dot │ key: text │ ctx: [dot] │ kind u8 │ claim term and own time, as the kind says │ delta: bytes │ decisions: option
 //! ```
 //!
 //! Replicas get their indexes in another order: first those of all deltas, then those of each item's `ctx`, table and
@@ -28,6 +28,8 @@ const DOT_BYTES: usize = 12;
 const NO_DECISIONS: u8 = 0;
 /// The bit that a claim term sets in the kind of a delta.
 const WITH_CLAIM_TERM: u8 = 16;
+/// The bit that a write's own time sets.
+const WITH_OWN_TIME: u8 = 32;
 
 pub(super) fn encode_items<'a>(
     items: impl ExactSizeIterator<Item = (TableId, &'a Key, &'a Delta)> + Clone,
@@ -54,12 +56,7 @@ pub(super) fn encode_items<'a>(
         for dot in &ctx {
             put_dot(&mut out, *dot);
         }
-        if delta.claim_term == 0 {
-            out.push(*kind);
-        } else {
-            out.push(*kind | WITH_CLAIM_TERM);
-            put_int(&mut out, delta.claim_term.into());
-        }
+        put_kind(&mut out, *kind, delta);
         put_bytes(&mut out, body);
         match &delta.decisions {
             None => out.push(NO_DECISIONS),
@@ -69,6 +66,20 @@ pub(super) fn encode_items<'a>(
         }
     }
     Ok(out)
+}
+
+/// Appends the kind of `delta`, and the rank that it carries.
+fn put_kind(out: &mut Vec<u8>, kind: u8, delta: &Delta) {
+    let at = out.len();
+    out.push(kind);
+    if delta.claim_term > 0 {
+        out[at] |= WITH_CLAIM_TERM;
+        put_int(out, delta.claim_term.into());
+    }
+    if delta.own_time > 0 {
+        out[at] |= WITH_OWN_TIME;
+        put_int(out, delta.own_time);
+    }
 }
 
 fn put_dot(out: &mut Vec<u8>, (index, seq): WireDot) {
@@ -99,12 +110,19 @@ fn decode_item(
         claim_term = fields.take()?;
         require("claim term", claim_term > 0)?;
     }
-    let (body, deadline) = decode_delta(kind & !WITH_CLAIM_TERM, fields.take()?, replicas)?;
+    let mut own_time = 0;
+    if kind & WITH_OWN_TIME != 0 {
+        own_time = fields.take()?;
+        require("own time", own_time > 0)?;
+    }
+    let kind = kind & !(WITH_CLAIM_TERM | WITH_OWN_TIME);
+    let (body, deadline) = decode_delta(kind, fields.take()?, replicas)?;
     let decisions = match fields.take()? {
         Some(decisions) => Some(Box::new(decode_decisions(&decisions, replicas)?)),
         None => None,
     };
-    Ok(ItemDelta { table, key, delta: Delta { ctx, body, claim_term, decisions, deadline } })
+    let delta = Delta { ctx, body, claim_term, own_time, decisions, deadline };
+    Ok(ItemDelta { table, key, delta })
 }
 
 pub(super) fn decode_key(text: &str) -> Result<Key, DecodeError> {

@@ -17,6 +17,7 @@ mod frames;
 mod functions;
 mod large_joins;
 mod listeners;
+mod own_times;
 mod pages;
 mod partial_copies;
 mod protocol_4;

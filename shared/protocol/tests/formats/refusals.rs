@@ -88,7 +88,7 @@ fn an_unknown_version_or_kind_is_reported() {
     let unknown = |what, kind| DecodeError::UnknownKind { what, kind };
     let body = decode_change(&change_bytes(&[], 99, &[]));
     assert_eq!(body, Err(unknown("change bodies", 99)));
-    assert_eq!(items(&[((1, 1), "k", vec![], 99, &[])]), Err(unknown("deltas", 99)));
+    assert_eq!(items(&[((1, 1), "k", vec![], 79, &[])]), Err(unknown("deltas", 79)));
     assert_eq!(decode_row(&[1, 0, 0, 0, 99, 0, 0]), Err(unknown("rows", 99)));
 }
 

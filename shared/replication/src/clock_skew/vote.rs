@@ -1,8 +1,9 @@
 //! A region compares its clock with those of its peers, and a majority outvotes a wrong one.
 //!
 //! Two clocks disagree only if their whole intervals do. So a queue in front of a region, which widens the intervals of
-//! all its peers alike, cannot outvote a correct clock. Expiry and reports both use this comparison.
+//! all its peers alike, cannot outvote a correct clock. Stamps, expiry and reports all use this comparison.
 
+use smallvec::SmallVec;
 use tombolo_causality::RegionId;
 
 use super::{ClockInterval, Clocks};
@@ -15,7 +16,7 @@ pub struct ClockVote {
     /// Its wall clock, in ms since 1970.
     pub own_ms: u64,
     /// The peers whose clocks have been sampled.
-    pub peers: Vec<(RegionId, ClockInterval)>,
+    pub peers: SmallVec<[(RegionId, ClockInterval); 4]>,
     /// True if the region has no peers to confirm its clock.
     pub is_alone: bool,
 }

@@ -3,7 +3,7 @@
 use core::cell::Cell;
 use core::convert::Infallible;
 use core::ops::Bound;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use tombolo_causality::RegionId;
@@ -81,6 +81,7 @@ struct ModelCache {
     written_ms: BTreeMap<Key, u64>,
     read_ms: BTreeMap<Key, u64>,
     entries_read: Cell<usize>,
+    now_ms: u64,
 }
 
 fn key(number: u64) -> Key {
@@ -103,7 +104,7 @@ impl ModelCache {
 
     fn evict(&mut self, queue: &mut VictimQueue) -> Option<Key> {
         loop {
-            if let Some(victim) = queue.take(self, 1, KeyShare::ALL, 0).unwrap()?.pop() {
+            if let Some(victim) = queue.take(self, 1, KeyShare::ALL, self.now_ms).unwrap()?.pop() {
                 self.remove(&victim.key);
                 return Some(victim.key);
             }
@@ -115,12 +116,11 @@ impl CacheKeys for ModelCache {
     type Error = Infallible;
 
     fn page(&self, after: &[u8], count: usize) -> Result<Vec<WriteOrderEntry>, Infallible> {
-        self.entries_read.set(self.entries_read.get() + count);
         let entries = self.index.range::<[u8], _>((Bound::Excluded(after), Bound::Unbounded));
-        Ok(entries
-            .take(count)
-            .map(|(entry, victim)| (entry.clone(), Some(victim.clone())))
-            .collect())
+        let entries = entries.map(|(entry, victim)| (entry.clone(), Some(victim.clone())));
+        let page: Vec<_> = entries.take(count).collect();
+        self.entries_read.set(self.entries_read.get() + page.len());
+        Ok(page)
     }
 
     fn read_ms(&self, key: &Key) -> u64 {
@@ -147,6 +147,36 @@ fn a_full_queue_spares_the_read_keys_finds_them_later_and_reads_a_few_entries_fo
         assert!(cache.read_ms.contains_key(&evicted), "{evicted:?}");
     }
     assert!(cache.entries_read.get() < 8 * 4_000, "{:?}", cache.entries_read);
+}
+
+const TOMORROW_MS: u64 = 86_400_000;
+
+#[test]
+fn keys_that_are_dated_in_the_future_go_by_their_last_read() {
+    let mut cache = ModelCache { now_ms: 9_000, ..ModelCache::default() };
+    let mut queue = VictimQueue::default();
+    (0..1_000).for_each(|number| cache.write(key(number), TOMORROW_MS + number));
+    (1_000..2_000).for_each(|number| cache.write(key(number), number));
+    cache.read_ms = (0..10).map(|number| (key(number), 5_000 + number)).collect();
+    let mut evict =
+        |count| (0..count).map(|_| cache.evict(&mut queue).unwrap()).collect::<Vec<_>>();
+    assert_eq!(BTreeSet::from_iter(evict(990)), (10..1_000).map(key).collect());
+    assert_eq!(evict(1_010), (1_000..2_000).chain(0..10).map(key).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_queue_forgets_the_ranks_that_a_wrong_clock_has_given() {
+    let mut cache = ModelCache { now_ms: TOMORROW_MS, ..ModelCache::default() };
+    let mut queue = VictimQueue::default();
+    (1..=2).for_each(|number| cache.write(key(number), number));
+    cache.read_ms.insert(key(2), TOMORROW_MS);
+    assert_eq!(cache.evict(&mut queue), Some(key(1)));
+
+    cache.now_ms = 100;
+    cache.read_ms.clear();
+    cache.write(key(3), 100);
+    queue.rewind(100);
+    assert_eq!(cache.evict(&mut queue), Some(key(2)));
 }
 
 proptest! {

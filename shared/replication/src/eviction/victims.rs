@@ -3,11 +3,15 @@
 //! An index has the keys in the order of their last writes, and a cursor moves along it. A key that was read since
 //! waits in a queue until the cursor has passed that time. This order is exact while the queue has room. A full queue
 //! drops its latest keys, and a second cursor samples the passed part of the index for them.
+//!
+//! A wrong clock leaves keys whose last write lies in the future. They rank by their last read alone. The cursor would
+//! reach them last, so a third one goes round them at the end of the index.
 
 use std::collections::BTreeSet;
 
 use super::KeyShare;
 use crate::Key;
+use crate::clock_skew::{is_in_future, present_end_ms};
 use crate::index::Index;
 
 /// The entries that a cursor reads at a time.
@@ -85,6 +89,10 @@ pub struct VictimQueue {
     bytes: usize,
     bytes_max: usize,
     sampling: Sampling,
+    /// The last entry that the third cursor has read.
+    future_after: Box<[u8]>,
+    /// The time of the last round.
+    now_ms: u64,
 }
 
 impl Default for VictimQueue {
@@ -95,8 +103,15 @@ impl Default for VictimQueue {
 
 impl VictimQueue {
     pub(super) fn with_memory(bytes_max: usize) -> Self {
-        let sampling = Sampling::default();
-        Self { after: Box::default(), queue: BTreeSet::new(), bytes: 0, bytes_max, sampling }
+        Self {
+            after: Box::default(),
+            queue: BTreeSet::new(),
+            bytes: 0,
+            bytes_max,
+            sampling: Sampling::default(),
+            future_after: Box::default(),
+            now_ms: 0,
+        }
     }
 
     /// Learns of a write from that time, which the cursor may have passed.
@@ -123,18 +138,17 @@ impl VictimQueue {
         share: KeyShare,
         now_ms: u64,
     ) -> Result<Option<Vec<Victim>>, K::Error> {
-        let rank = |victim: Victim| {
-            let read_ms = keys.read_ms(&victim.key);
-            let mut rank_ms = read_ms.max(victim.written_ms);
-            if !share.contains(&victim.key) {
-                rank_ms += SHARE_DELAY_MS.min(now_ms.saturating_sub(rank_ms) / 2);
-            }
-            QueuedKey { rank_ms, victim, read_ms }
-        };
+        if is_in_future(self.now_ms, now_ms) {
+            // The clock has gone back, so the ranks are void.
+            *self = Self::with_memory(self.bytes_max);
+        }
+        self.now_ms = now_ms;
+        let rank = |victim| QueuedKey::new(victim, keys, share, now_ms);
         let mut victims = Vec::new();
         let mut taken = BTreeSet::new();
         let mut bytes = 0;
         let mut pages = 0;
+        let mut future_credit = 0;
         let mut passed_ms = Index::last_write_of(&self.after);
         while bytes < due_bytes && victims.len() < ROUND_KEYS && pages < ROUND_PAGES {
             let first_ms = self.queue.first().map_or(u64::MAX, |first| first.rank_ms);
@@ -146,6 +160,8 @@ impl VictimQueue {
             } else if first_ms > passed_ms {
                 pages += 1;
                 passed_ms = self.advance(keys, &rank)?;
+            } else if future_credit == 0 {
+                future_credit = self.search_future(keys, &rank, passed_ms)?;
             } else if let Some(first) = self.queue.pop_first() {
                 self.bytes -= first.memory_bytes();
                 if keys.has_changed(&first.victim) || taken.contains(&first.victim.key) {
@@ -158,6 +174,7 @@ impl VictimQueue {
                     break;
                 } else {
                     self.sampling.credit = self.sampling.credit.saturating_sub(1);
+                    future_credit -= 1;
                     bytes += first.victim.bytes;
                     taken.insert(first.victim.key.clone());
                     victims.push(first.victim);
@@ -208,6 +225,26 @@ impl VictimQueue {
         Ok(())
     }
 
+    /// Queues those keys of the third cursor's next page whose rank the first has passed. It finds the others again.
+    ///
+    /// Returns the number of victims that may follow before its next page.
+    fn search_future<K: CacheKeys>(
+        &mut self,
+        keys: &K,
+        rank: &dyn Fn(Victim) -> QueuedKey,
+        passed_ms: u64,
+    ) -> Result<usize, K::Error> {
+        let start = Index::last_write_entry(present_end_ms(self.now_ms).saturating_add(1), &[]);
+        let after = core::mem::take(&mut self.future_after).max(start);
+        let page = keys.page(&after, PAGE_ENTRIES)?;
+        let last = page.get(PAGE_ENTRIES - 1).map(|(entry, _)| entry.clone());
+        let credit = if last.is_some() { PAGE_ENTRIES / 2 } else { ROUND_KEYS };
+        self.future_after = last.unwrap_or_default();
+        let found = page.into_iter().filter_map(|(_, victim)| victim).map(rank);
+        found.filter(|queued| queued.rank_ms <= passed_ms).for_each(|queued| self.push(queued));
+        Ok(credit)
+    }
+
     fn push(&mut self, queued: QueuedKey) {
         let bytes = queued.memory_bytes();
         if self.queue.insert(queued) {
@@ -224,6 +261,16 @@ impl VictimQueue {
 }
 
 impl QueuedKey {
+    fn new(victim: Victim, keys: &impl CacheKeys, share: KeyShare, now_ms: u64) -> Self {
+        let read_ms = keys.read_ms(&victim.key);
+        let is_misdated = is_in_future(victim.written_ms, now_ms);
+        let mut rank_ms = if is_misdated { read_ms } else { read_ms.max(victim.written_ms) };
+        if !share.contains(&victim.key) {
+            rank_ms += SHARE_DELAY_MS.min(now_ms.saturating_sub(rank_ms) / 2);
+        }
+        Self { rank_ms, victim, read_ms }
+    }
+
     fn memory_bytes(&self) -> usize {
         QUEUED_KEY_BYTES + self.victim.key.as_str().len()
     }

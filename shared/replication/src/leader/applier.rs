@@ -62,7 +62,17 @@ impl Applier {
 
     pub(super) fn observe(&mut self, stamp: HybridTimestamp) {
         self.clock.observe(stamp);
+        self.note_stamp(stamp);
+    }
+
+    /// Records that an item may have `stamp`. The clock does not follow it.
+    pub(super) fn note_stamp(&mut self, stamp: HybridTimestamp) {
         self.latest_stamp = self.latest_stamp.max(stamp.time());
+    }
+
+    /// Returns true if the clock would not follow `stamp` at `now_ms`.
+    pub(super) fn is_ahead(&self, stamp: HybridTimestamp, now_ms: u64) -> bool {
+        stamp.millis() > self.clock.latest_ms(now_ms)
     }
 
     /// Returns the quarantined changes.
@@ -145,6 +155,7 @@ impl Applier {
     /// Counts `change` as applied.
     pub(super) fn learn(&mut self, change: &Change) {
         self.observe(change.stamp);
+        self.note_stamp(change.latest_time());
         self.applied.learn(change.dot);
     }
 
@@ -213,14 +224,13 @@ impl Applier {
         };
         let shape = &definition.shape;
         let item = ItemKey { table: *table, key: key.clone() };
-        let written = WriteId { dot, stamp: delta.stamp(change.stamp) };
+        let written = WriteId { dot, stamp: change.stamp };
         if let Some(TentativeItem { increment, .. }) = tentative {
             match self.catalog.fates(definition)(written) {
                 Fate::Tentative => {}
                 Fate::Committed | Fate::Forgotten => tentative = None,
                 Fate::Void => {
-                    let write =
-                        Arc::new(TentativeWrite { written, delta: delta.clone(), increment });
+                    let write = Arc::new(TentativeWrite::new(written, delta, increment));
                     applied.void.push(VoidWrite { item, write });
                     return Ok(());
                 }
@@ -257,7 +267,7 @@ impl Applier {
         let dot = Dot::new(replica, self.applied.get(&replica) + 1);
         self.applied.learn(dot);
         let stamp = self.clock.stamp(now_ms, seen);
-        self.latest_stamp = self.latest_stamp.max(stamp.time());
+        self.note_stamp(stamp);
         WriteId { dot, stamp }
     }
 

@@ -1,17 +1,16 @@
 //! A claim's term ranks it above the claims of earlier terms, and above the plain writes that it has not seen.
 //!
-//! Later writes of the item keep that rank. It must not pass to the other items of their change, so each delta
-//! carries the term of its own item. The catalog lists the [terms](ClaimTerm) in which leaders may claim.
+//! Later writes of the item [keep that rank](super::item_stamp). The catalog lists the [terms](ClaimTerm) in which leaders may claim.
 
 mod rewrite;
 
 use std::sync::Arc;
 
-use tombolo_causality::{Epoch, HybridTimestamp, ReplicaId};
+use tombolo_causality::ReplicaId;
 use tombolo_datatypes::{ItemState, WriteId};
 
+pub(super) use self::rewrite::marked_by_term;
 pub use self::rewrite::{before_rewrite, is_rewrite_of};
-use super::item_write::Prepared;
 use super::{Leader, WriteCommand};
 use crate::idempotency::{LedgerLookup, LedgerRecord};
 use crate::{Catalog, ClaimTerm};
@@ -21,21 +20,6 @@ impl Catalog {
     pub fn open_claim(&self, state: &ItemState) -> Option<WriteId> {
         let (latest, _) = state.latest_write()?;
         (latest.stamp.epoch().claim > 0 && !self.horizon().contains(&latest.dot)).then_some(latest)
-    }
-}
-
-impl Prepared {
-    /// Returns the stamp that the write's change must exceed, without a claim term that its delta carries.
-    pub(super) fn stamp_floor(&self, command: &WriteCommand) -> Option<HybridTimestamp> {
-        // An adjustment of a bounded counter competes with no write.
-        if command.claim == 0 && self.state.data_type().has_floor() {
-            return None;
-        }
-        let latest = self.state.latest_stamp()?;
-        if self.delta.claim_term == 0 {
-            return Some(latest);
-        }
-        Some(latest.time().in_epoch(Epoch { claim: 0, ..latest.epoch() }))
     }
 }
 
@@ -58,18 +42,6 @@ impl Leader {
         is_due.then_some(raft_term.max(latest.saturating_add(1)))
     }
 
-    /// Returns the claim term that the delta of a write on `state` carries, in a table of `reign`.
-    ///
-    /// A new reign outranks all claims before it. While a member reads no such term, the whole change takes it.
-    pub(super) fn inherited_term(&self, state: &ItemState, reign: u32) -> u32 {
-        let epoch = state.latest_stamp().unwrap_or_default().epoch();
-        let is_inherited = epoch.claim > 0
-            && epoch.reign >= reign
-            && !state.data_type().has_floor()
-            && self.catalog().records_claim_terms();
-        if is_inherited { epoch.claim } else { 0 }
-    }
-
     /// Returns the attempt at a claim that has won `state`, or else the last one. `first` is the earliest.
     ///
     /// Leaders of several terms may each have written an attempt. Once the item is written again, only its term
@@ -81,11 +53,11 @@ impl Leader {
         state: &ItemState,
     ) -> Arc<LedgerRecord> {
         let catalog = self.catalog();
-        let winner = state.latest_write().map(|(latest, _)| latest.stamp.time());
+        let winner = state.latest_write().map(|(latest, _)| latest);
         let term = state.latest_stamp().unwrap_or_default().epoch().claim;
         let likelihood = |attempt: &&Arc<LedgerRecord>| {
             let has_led = catalog.has_led(attempt.dot.replica, term);
-            (Some(attempt.stamp) == winner, has_led, attempt.stamp)
+            (winner.is_some_and(|it| attempt.has_made(it)), has_led, attempt.stamp)
         };
         let attempts = lookup.attempts(first.record.request, catalog);
         attempts.max_by_key(likelihood).cloned().unwrap_or(first)

@@ -158,9 +158,7 @@ impl Leader {
         if state.has_due_leaves(&horizon) {
             state.collect_for(&delta, horizon);
         }
-        if command.claim == 0 {
-            delta.claim_term = self.inherited_term(&state, table.reign.epoch);
-        }
+        self.inherit_rank(&mut delta, &state, table.reign.epoch, command);
         let resolver = shape.resolver;
         Ok(Prepared {
             item,

@@ -263,7 +263,7 @@ impl Leader {
         let stamp =
             HybridTimestamp::from_bits(latest.to_bits().checked_add(1)?).in_epoch(latest.epoch());
         let dot = Dot::new(self.replica, self.applied().get(&self.replica) + 1);
-        Some(WriteId { stamp, dot })
+        Some(write.delta.write_id(WriteId { stamp, dot }))
     }
 
     /// Does [`Self::decide`] with the [current](Preparation::is_current) preparation of `command`.

@@ -231,7 +231,7 @@ impl Leader {
         let table = &definition.shape;
         let mut state = state.clone();
         state.collect_tombstones(self.catalog().horizon_in(&item.table));
-        delta.claim_term = self.inherited_term(&state, definition.reign.epoch);
+        self.inherit_rank(&mut delta, &state, definition.reign.epoch, command);
         let now_ms = self.catalog().expiry_ms(command.clock_ms);
         let bytes_max = self.item_limits().change_bytes_max.max(ALWAYS_FITTING_BYTES);
         // The table may have moved to a custom resolver, whose inputs the losing writes are now.

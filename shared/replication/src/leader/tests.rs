@@ -9,6 +9,7 @@ mod documents;
 mod expiry;
 mod functions;
 mod horizon;
+mod item_stamps;
 mod members;
 mod preparations;
 mod redis_limits;

@@ -11,6 +11,7 @@ use tombolo_datatypes::{ItemState, Operation, OperationError};
 use tombolo_resolvers::{VisibleItem, WriteId};
 
 use super::batch::Unrecorded;
+use super::claim::marked_by_term;
 use super::item_write::{ALWAYS_FITTING_BYTES, Prepared};
 use super::{
     Decided, DecidedItem, Effect, ItemCommand, Leader, PerItem, TurnLimits, WriteCommand,
@@ -213,7 +214,8 @@ impl Leader {
         }
         let mut written = self.allocate_dot(now_ms, Some(floor))?;
         if epoch.claim > 0 {
-            written.stamp = self.mark_by_term(written.stamp);
+            written.stamp = marked_by_term(written.stamp, written.stamp.epoch().claim);
+            self.applier.observe(written.stamp);
         }
         let (mut deltas, mut items) =
             (Vec::with_capacity(entries.len()), PerItem::with_capacity(entries.len()));
@@ -234,6 +236,7 @@ impl Leader {
             });
         }
         let change = self.change(written, Body::Items(deltas));
+        self.applier.note_stamp(change.latest_time());
         let mut decided =
             Decided { change: Change { span: command.span, tentative, ..change }, items };
         if let Some((identity, entry_bytes)) = recorded {
@@ -272,7 +275,6 @@ impl Leader {
         tentative: Option<TentativeItem>,
     ) -> (ItemDelta, DecidedItem) {
         let Prepared { item, mut state, delta, resolver, existed, .. } = prepared;
-        let written = WriteId { stamp: delta.stamp(written.stamp), ..written };
         let before = prepared.settlement.map(|settlement| (settlement, Arc::clone(&state)));
         let horizon = self.catalog().horizon_in(&item.table);
         let join = |state: &mut Arc<ItemState>| {

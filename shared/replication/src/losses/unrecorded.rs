@@ -3,6 +3,8 @@
 //! A start behind a cut proves nothing yet. The region then stores a suspicion: its own writes as the directory had them.
 //! If a peer later sends more of those, the directory was empty or an old copy.
 
+use core::ops::RangeInclusive;
+
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 
 use super::{Loss, LossCause, LossRecords, writes_of};
@@ -115,6 +117,18 @@ impl UnrecordedLosses {
         }
     }
 
+    /// Corrects the dates of the losses, once the region's clock is known to read `now_ms`.
+    ///
+    /// A start dates by its machine's clock. `run` is the time of this run by that clock, up to the present.
+    pub fn correct_dates(&mut self, run: RangeInclusive<u64>, now_ms: u64) {
+        for Loss { at_ms, .. } in &mut self.losses {
+            if run.contains(at_ms) {
+                *at_ms = now_ms.saturating_sub(run.end() - *at_ms);
+            }
+            *at_ms = now_ms.min(*at_ms);
+        }
+    }
+
     /// Adds a loss to record.
     pub fn add(&mut self, loss: Loss) {
         self.losses.push(loss);
@@ -178,6 +192,19 @@ mod tests {
             self.unrecorded.notice_writes(&self.records, &self.applied, 0);
             self.unrecorded.losses.iter().map(|loss| loss.cause).collect()
         }
+    }
+
+    #[test]
+    fn a_correction_moves_the_losses_of_this_run_and_leaves_none_in_the_future() {
+        let corrected = |run, now_ms| {
+            let loss = |at_ms| Loss { at_ms, region: region("a"), cause: LossCause::Empty };
+            let losses = [10, 1_000, 1_020, 9_000].map(loss).into();
+            let mut unrecorded = UnrecordedLosses { losses, suspicion: None };
+            unrecorded.correct_dates(run, now_ms);
+            unrecorded.losses.iter().map(|loss| loss.at_ms).collect::<Vec<_>>()
+        };
+        assert_eq!(corrected(1_000..=1_030, 530), [10, 500, 520, 530]);
+        assert_eq!(corrected(1_000..=1_030, 9_530), [10, 9_500, 9_520, 9_000]);
     }
 
     #[test]

@@ -89,11 +89,18 @@ impl Wiring<'_> {
             threads.links.run(move || replicas.await_data(disk));
         }
         let catalog_order = open.tables.catalog_order.clone();
-        let voided =
-            LossRecorder::new(Arc::clone(&replicas), catalog_order.clone(), Arc::clone(disk));
+        let skew_max = self.settings.leader.clock_skew_max;
+        let new_recorder = || {
+            LossRecorder::new(
+                Arc::clone(&replicas),
+                catalog_order.clone(),
+                Arc::clone(disk),
+                skew_max,
+            )
+        };
+        let voided = new_recorder();
         threads.links.run(move || voided.record_voided());
-        let mut recorder =
-            LossRecorder::new(Arc::clone(&replicas), catalog_order.clone(), Arc::clone(disk));
+        let mut recorder = new_recorder();
         let recovering = Arc::clone(&replicas);
         let disk = Arc::clone(disk);
         threads.links.run(move || async move {

@@ -16,7 +16,6 @@ use tombolo_storage::{SPACE_RETRY_INTERVAL, StorageError, voter_record};
 
 use super::{AgreementHandle, AgreementInput, INPUTS_MAX, LocalMember};
 use crate::host;
-use crate::host::clock::wall_ms;
 use crate::host::watch;
 use crate::status::loss_status::LossStatus;
 
@@ -167,7 +166,7 @@ async fn write_record(
     to_notify: Option<&Arc<LossStatus>>,
 ) -> Result<(), DriverError> {
     if let Some(losses) = to_notify {
-        losses.unrecorded().notice_earlier_voter(wall_ms());
+        losses.unrecorded().notice_earlier_voter(losses.now_ms());
         losses.store().await?;
     }
     Ok(host::blocking(move || voter_record::write(&*disk, &record)).await??)

@@ -131,7 +131,7 @@ impl StrandedSearch {
         let mut bytes = 0;
         for void in view.void_writes(&table)? {
             let VoidWrite { item, write } = void?;
-            let TentativeWrite { written, delta, increment } = &*write;
+            let TentativeWrite { written, change_time, delta, increment } = &*write;
             let epoch = written.stamp.epoch().reign;
             if !is_listed(delta) || !ends.iter().any(|end| end.epoch == epoch) {
                 continue;
@@ -139,7 +139,7 @@ impl StrandedSearch {
             let write = StrandedWrite {
                 key: item.key,
                 change: written.dot,
-                written_at_ms: written.stamp.millis(),
+                written_at_ms: change_time.millis(),
                 operation: delta.operation(Some(*increment)),
                 condition: None,
                 refusal: None,

@@ -3,11 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::time::{Instant, sleep};
 use tombolo_replication::clock_skew::ClockVote;
 
 use super::{Link, Links};
 use crate::host::clock::{monotonic_us, ms, wall_ms};
-use crate::status::home_clock::HomeClock;
+use crate::status::region_clock::RegionClock;
+
+/// The time in which a running peer answers its first heartbeat.
+const CLOCKS_WAIT: Duration = Duration::from_secs(3);
+const CLOCKS_POLL: Duration = Duration::from_millis(20);
 
 impl Links {
     /// Reads this region's clock and the known clocks of its peers.
@@ -22,6 +27,10 @@ impl Links {
 
     /// Returns this region's time, or its peers' if they dispute it by more than `skew_max`.
     pub(crate) fn undisputed_ms(&self, skew_max: Duration) -> u64 {
+        #[cfg(feature = "planted-bugs")]
+        if crate::planted::ignores_other_clocks() {
+            return wall_ms();
+        }
         // It takes two peers to outvote this region.
         if self.count() < 2 {
             return wall_ms();
@@ -29,9 +38,21 @@ impl Links {
         self.clocks().undisputed_ms(ms(skew_max))
     }
 
-    /// Creates a home's clock that reads [`Self::undisputed_ms`].
-    pub(crate) fn home_clock(self: &Arc<Self>, skew_max: Duration) -> Arc<HomeClock> {
+    /// Waits briefly until a peer confirms this region's clock, or all peers' clocks are known.
+    pub(crate) async fn await_clocks(&self, skew_max: Duration) {
+        let is_open = |vote: ClockVote| {
+            let is_disputed = |(peer, _): &(_, _)| vote.wrong_clock(*peer, ms(skew_max)).is_some();
+            self.count() > vote.peers.len().max(1) && vote.peers.iter().all(is_disputed)
+        };
+        let deadline = Instant::now() + CLOCKS_WAIT;
+        while is_open(self.clocks()) && Instant::now() < deadline {
+            sleep(CLOCKS_POLL).await;
+        }
+    }
+
+    /// Creates the region's clock, which reads [`Self::undisputed_ms`].
+    pub(crate) fn region_clock(self: &Arc<Self>, skew_max: Duration) -> Arc<RegionClock> {
         let links = Arc::clone(self);
-        HomeClock::new(move || links.undisputed_ms(skew_max))
+        RegionClock::new(move || links.undisputed_ms(skew_max))
     }
 }

@@ -7,6 +7,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use tombolo_replication::Key;
+use tombolo_replication::clock_skew::is_in_future;
 use tombolo_replication::eviction::name_hash;
 
 /// A slot holds a time in ms since 1970, below the first bits of the hash.
@@ -41,7 +42,7 @@ impl RecentReads {
         let (bucket, tag) = locate(self.large.get().unwrap_or_else(small), table, key);
         let own_or_oldest = bucket.iter().min_by_key(|slot| {
             let read = slot.load(Ordering::Relaxed);
-            (read & !TIME_MASK != tag, read & TIME_MASK)
+            (read & !TIME_MASK != tag, time_ms(read, now_ms))
         });
         // A read follows the writes of its millisecond.
         let read = tag | ((now_ms + 1) & TIME_MASK);
@@ -52,14 +53,20 @@ impl RecentReads {
     }
 
     /// Returns the time of the last read, or 0 if there is none.
-    pub(crate) fn read_ms(&self, table: &str, key: &Key) -> u64 {
+    pub(crate) fn read_ms(&self, table: &str, key: &Key, now_ms: u64) -> u64 {
         let times = self.small.get().into_iter().chain(self.large.get()).flat_map(|buckets| {
             let (bucket, tag) = locate(buckets, table, key);
             let reads = bucket.iter().map(|slot| slot.load(Ordering::Relaxed));
-            reads.filter(move |read| read & !TIME_MASK == tag).map(|read| read & TIME_MASK)
+            reads.filter(move |read| read & !TIME_MASK == tag).map(|read| time_ms(read, now_ms))
         });
         times.max().unwrap_or(0)
     }
+}
+
+/// Returns the time in a slot. A read that a wrong clock has dated in the future counts as forgotten.
+fn time_ms(read: u64, now_ms: u64) -> u64 {
+    let read_ms = read & TIME_MASK;
+    if is_in_future(read_ms, now_ms) { 0 } else { read_ms }
 }
 
 fn buckets(bytes: u64) -> Box<[Bucket]> {
@@ -83,14 +90,27 @@ impl core::fmt::Debug for RecentReads {
 mod tests {
     use super::*;
 
+    fn key(number: u64) -> Key {
+        Key::new(&format!("user:{number}")).unwrap()
+    }
+
     #[test]
     fn a_full_table_of_reads_forgets_the_oldest() {
         let reads = RecentReads::default();
-        let key = |number: u64| Key::new(&format!("user:{number}")).unwrap();
         (0..150_000).for_each(|number| reads.record("t", &key(number), number));
         reads.fit(150_000, Some(1 << 28));
-        assert!((0..100).all(|number| reads.read_ms("t", &key(number)) == 0));
-        assert!((149_500..150_000).all(|number| reads.read_ms("t", &key(number)) == number + 1));
-        assert_eq!(reads.read_ms("other", &key(149_999)), 0);
+        let read_ms = |table, number| reads.read_ms(table, &key(number), 150_000);
+        assert!((0..100).all(|number| read_ms("t", number) == 0));
+        assert!((149_500..150_000).all(|number| read_ms("t", number) == number + 1));
+        assert_eq!(read_ms("other", 149_999), 0);
+    }
+
+    #[test]
+    fn reads_in_the_future_are_forgotten_and_give_way() {
+        let reads = RecentReads::default();
+        (0..150_000).for_each(|number| reads.record("t", &key(number), 86_400_000));
+        assert_eq!(reads.read_ms("t", &key(149_999), 5), 0);
+        (0..1_000).for_each(|number| reads.record("t", &key(number), 5));
+        assert!((0..1_000).all(|number| reads.read_ms("t", &key(number), 5) == 6));
     }
 }

@@ -1,12 +1,13 @@
 //! After healing, each region's totals, less the doubles that it reports, must count every key once.
 //!
 //! The oracle tells which attempts took effect. A region may miss a double only if a state transfer may have brought
-//! it one of the attempts. If the attempts have divided a batch differently, one region's report is enough.
+//! it one of the attempts, or a wrong clock has stamped them further apart than a key lives.
+//! If the attempts have divided a batch differently, one region's report is enough.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tombolo_replication::anomaly::{Anomaly, Double};
-use tombolo_replication::idempotency::BatchPlace;
+use tombolo_replication::idempotency::{BatchPlace, LedgerLimits};
 use tombolo_replication::request::Item;
 use tombolo_replication::{Consistency, ItemKey};
 
@@ -155,7 +156,8 @@ impl Retries<'_> {
         let amounts = anomaly.as_ref().and_then(Anomaly::double).map(Double::amounts);
         // After a state transfer, a region may know a double but not its amounts.
         let amounts = amounts.filter(|amounts| !amounts.is_empty());
-        let is_excused = effect.counted.iter().any(|it| it.transferred_to.contains(&region));
+        let is_excused = effect.counted.iter().any(|it| it.transferred_to.contains(&region))
+            || effect.is_misdated();
         let fewest = if is_excused || effect.is_divided() { 0 } else { extra };
         let Some(reported) = (fewest..=extra).find(|times| effect.report(*times) == amounts) else {
             return Err(Invariant::Totals.violated(format!(
@@ -198,6 +200,14 @@ impl Effect<'_> {
         self.counted.windows(2).any(|pair| pair[0].entries != pair[1].entries)
     }
 
+    /// Returns true if its attempts look like two uses of one key. The world checks that no majority knew better.
+    fn is_misdated(&self) -> bool {
+        let stamps_ms = || self.counted.iter().map(|write| write.stamp_ms);
+        let bounds_ms = stamps_ms().min().zip(stamps_ms().max());
+        bounds_ms
+            .is_some_and(|(first_ms, last_ms)| last_ms - first_ms > LedgerLimits::default().ttl_ms)
+    }
+
     /// Checks that the `anomalies` of all regions have the double of a divided batch, unless a transfer may hide it.
     fn check_some_report<'a>(
         &self,
@@ -207,7 +217,9 @@ impl Effect<'_> {
         let is_traceable = |write: &CountedWrite| {
             write.transferred_to.is_empty() && write.protocol >= BatchPlace::PROTOCOL_MIN
         };
-        let is_due = self.is_divided() && self.counted.iter().all(|it| is_traceable(it));
+        let is_due = self.is_divided()
+            && !self.is_misdated()
+            && self.counted.iter().all(|it| is_traceable(it));
         if is_due && !anomalies.any(|anomaly| self.is_reported_by(anomaly)) {
             let detail = format!("no region reports the double of {}", self.describe());
             return Err(Invariant::Totals.violated(detail));

@@ -56,7 +56,7 @@ impl<'a> Listed<'a> {
 
     /// Returns the region's data at the last piece that was closed by that time, with all before it.
     fn holding_at(&self, time_ms: u64) -> &'a Holding {
-        let closed = self.pieces.iter().take_while(|piece| piece.closed_ms <= time_ms);
+        let closed = PieceName::closed_by(&self.pieces, self.folder.manifest.taken_at_ms, time_ms);
         closed.last().and_then(|piece| self.folder.ends.get(piece)).unwrap_or(&self.folder.start)
     }
 
@@ -193,6 +193,7 @@ impl World {
             (true, PathKind::RestoredToTime),
             (!backups[0].end.descends(&vector), PathKind::LaterArchiveRestored),
             (replayed.without_cause > 0, PathKind::LeftOutWithItsCause),
+            (replayed.misdated_pieces > 0, PathKind::MisdatedPieceRestored),
             (!replayed.unheard.is_empty(), PathKind::MemberUnheard),
         ] {
             if is_taken {

@@ -60,6 +60,27 @@ impl PieceName {
         }
         chain
     }
+
+    /// Returns the pieces of `chain` that were closed by `until_ms`. Its backup was taken at `taken_at_ms`.
+    ///
+    /// Say that pieces are dated 10:00, tomorrow, and 10:05. The second was closed by 10:05, because a clock was ahead
+    /// and has been corrected. That holds only if the misdated pieces fit between their neighbours. Otherwise the clock
+    /// may have fallen behind, and the first piece after the time ends the result.
+    pub fn closed_by(chain: &[Self], taken_at_ms: u64, until_ms: u64) -> &[Self] {
+        let mut count = 0;
+        let mut last_ms = taken_at_ms;
+        for (index, piece) in chain.iter().enumerate().filter(|(_, it)| it.closed_ms <= until_ms) {
+            if index > count {
+                let span_ms = chain[index - 1].closed_ms.saturating_sub(chain[count].closed_ms);
+                if piece.closed_ms < last_ms.saturating_add(span_ms) {
+                    break;
+                }
+            }
+            count = index + 1;
+            last_ms = piece.closed_ms;
+        }
+        &chain[..count]
+    }
 }
 
 impl fmt::Display for PieceName {
@@ -94,6 +115,25 @@ mod tests {
         ] {
             assert_eq!(PieceName::parse(&format!("changes.{other}")), None, "{other}");
         }
+    }
+
+    #[test]
+    fn a_piece_that_is_dated_later_counts_only_if_it_fits_between_earlier_ones() {
+        let count = |dates_ms: &[u64], until_ms| {
+            let name = |(number, &closed_ms)| PieceName { number, closed_ms, earliest_ms: Some(0) };
+            let chain: Vec<_> = (0..).zip(dates_ms).map(name).collect();
+            PieceName::closed_by(&chain, 100, until_ms).len()
+        };
+        let ahead = [110, 9_120, 9_130, 140, 150];
+        assert_eq!(
+            [109, 110, 139, 140, 150].map(|until_ms| count(&ahead, until_ms)),
+            [0, 1, 1, 4, 5]
+        );
+        assert_eq!(count(&[9_110, 120], 120), 2);
+        // These clocks have fallen behind.
+        assert_eq!(count(&[110, 120, 30, 40], 115), 1);
+        assert_eq!(count(&[110, 120, 130, 112], 115), 1);
+        assert_eq!(count(&[110, 20, 130], 130), 3);
     }
 
     #[test]

@@ -63,6 +63,8 @@ pub struct Replayed {
     pub changes: u64,
     /// The number of changes that were stamped in time, but depend on one that is left out.
     pub without_cause: u64,
+    /// The number of pieces that count as closed in time, although a wrong clock has dated them later.
+    pub misdated_pieces: usize,
     /// The members whose writes from before that time may be missing. Each has the time up to which none is, or 0.
     pub unheard: BTreeMap<RegionId, u64>,
 }
@@ -92,12 +94,11 @@ impl ArchiveReplay<'_> {
         core::iter::once(&self.base).chain(&self.later)
     }
 
-    /// A clock may step back, so a piece counts as closed in time only if all before it were.
     fn whole_pieces(&self) -> &[PieceName] {
-        let is_whole = |name: &&PieceName| {
-            self.until_ms.is_none_or(|until_ms| name.closed_ms <= until_ms) && !name.is_empty()
-        };
-        &self.base.pieces[..self.base.pieces.iter().take_while(is_whole).count()]
+        let ArchivedBackup { manifest, pieces, .. } = &self.base;
+        let until_ms = self.until_ms.unwrap_or(u64::MAX);
+        let closed = PieceName::closed_by(pieces, manifest.taken_at_ms, until_ms);
+        &closed[..closed.iter().take_while(|name| !name.is_empty()).count()]
     }
 
     /// Returns the other pieces of each backup that may have changes from before the time.
@@ -138,7 +139,10 @@ impl ArchiveReplay<'_> {
         let added = manifest.vector.iter().map(|(replica, seq)| seq - base.vector.get(&replica));
         let changes = added.sum();
         let unheard = self.unheard(heard, &view, until_ms);
-        Ok(Replayed { manifest, changes, without_cause: point.without_cause(), unheard })
+        let is_misdated = |name: &&PieceName| self.until_ms.is_some_and(|ms| name.closed_ms > ms);
+        let misdated_pieces = self.whole_pieces().iter().filter(is_misdated).count();
+        let without_cause = point.without_cause();
+        Ok(Replayed { manifest, changes, without_cause, misdated_pieces, unheard })
     }
 
     fn replay_whole_pieces(&self, state: &mut DetachedState) -> Result<(), ReplayError> {

@@ -171,6 +171,24 @@ fn a_replay_without_a_time_takes_every_piece_whatever_its_clock() {
 }
 
 #[test]
+fn a_restore_to_a_time_after_a_correction_has_what_the_wrong_clock_has_dated() {
+    let mut region = Region::new();
+    let folder = region.back_up(100);
+    region.put(900_000, "ahead", 1);
+    region.archive(&folder, 900_010);
+    region.put(120, "corrected", 2);
+    region.archive(&folder, 130);
+    region.put(2_000, "in time", 3);
+    region.put(3_000, "mistake", 4);
+    region.archive(&folder, 4_000);
+    let items = || ["ahead", "corrected", "in time", "mistake"].map(|key| region.note(key));
+    let (replayed, result) = restore(&[&folder], 2_500).unwrap();
+    assert_eq!(values(&result, items()), [Some(1), Some(2), Some(3), None]);
+    assert_eq!((replayed.misdated_pieces, replayed.without_cause), (1, 0));
+    assert_eq!(values(&restore(&[&folder], 110).unwrap().1, items()), [None; 4]);
+}
+
+#[test]
 fn an_idle_archive_keeps_one_empty_piece() {
     let mut region = Region::new();
     let folder = region.back_up(100);

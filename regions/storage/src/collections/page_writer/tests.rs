@@ -57,7 +57,7 @@ impl PagedItem {
             stamp: HybridTimestamp::new(self.seq, 0),
         };
         self.state.apply(written.dot, written.stamp, &delta);
-        undo.writes.push(Arc::new(TentativeWrite { written, delta, increment: 0 }));
+        undo.writes.push(Arc::new(TentativeWrite::new(written, &delta, 0)));
         self.state.set_undo_log(undo);
     }
 

@@ -103,7 +103,9 @@ impl Home {
     /// Returns false if the data type or the resolver refuses the operation.
     fn write(&mut self, command: WriteCommand) -> bool {
         let state = self.region.overlay.latest(&command.items[0].item).unwrap();
-        let Ok(decided) = self.region.leader.decide(1, command, &[state.as_deref()]) else {
+        let Ok(decided) =
+            self.region.leader.decide(self.region.now_ms, command, &[state.as_deref()])
+        else {
             return false;
         };
         let state = decided.states().pop();
@@ -259,6 +261,32 @@ fn a_void_increment_frees_its_key_and_stays_out_of_later_totals() {
         let mut home = home.reopen(options);
         assert_eq!((home.value(), home.void_increments()), (Some(11), vec![10]));
         assert!(home.remembers(10));
+    }
+}
+
+#[test]
+fn a_void_write_to_an_item_that_is_ahead_leaves_no_record() {
+    for options in [NEVER_SEALS, SEALS_EACH_GROUP] {
+        let mut home = Home::new(options, DataType::Counter, ResolverKind::Merge);
+        let mut catalog = Catalog::clone(home.region.leader.catalog());
+        catalog.upgrade(tombolo_datatypes::Delta::OWN_TIME_PROTOCOL_MIN);
+        home.region.leader.replace_catalog(Arc::new(catalog));
+        home.region.overlay.stage_catalog(home.region.leader.catalog()).unwrap();
+        home.region.now_ms = 86_400_000;
+        home.add(1, 0);
+        let accepted = home.seq();
+        home.region.now_ms = 2;
+        home.add(10, 0);
+
+        let mut home = home.reopen(options);
+        let state = home.state().unwrap();
+        let write = state.undo_log().unwrap().writes.last().unwrap();
+        assert!(write.change_time < write.written.stamp.time());
+        assert_eq!(home.region.view().stamp_floor(), write.written.stamp.time());
+        home.fail_over("next", accepted, Some(Cut::Open));
+        let home = home.reopen(options);
+        let records = |by| home.region.overlay.look_up(&request(by).into()).unwrap().records.len();
+        assert_eq!([1, 10].map(records), [1, 0]);
     }
 }
 

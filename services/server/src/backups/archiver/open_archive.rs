@@ -11,7 +11,7 @@ use std::{fs, io};
 use anyhow::Context as _;
 use tombolo_region::Region;
 use tombolo_storage::backup::archive::{Archive, ArchiveError, ArchiveGap, PieceName};
-use tombolo_storage::backup::{MANIFEST_FILE, STATE_FILE};
+use tombolo_storage::backup::{MANIFEST_FILE, STATE_FILE, is_in_future};
 use tombolo_storage::disk::{Disk, DiskOpenError, RealDisk};
 use tombolo_storage::journal::JournalPosition;
 
@@ -66,6 +66,8 @@ pub(super) struct ArchiveProgress {
     pub(super) is_finished: bool,
     /// True if its backup has gone from the bucket, or without a bucket from the directory. It restores nothing then.
     pub(super) is_lost: bool,
+    /// True once its backup has turned out to be dated in the future.
+    pub(super) is_misdated: bool,
     /// The durable pieces. Each has its number as its index.
     pub(super) pieces: Vec<PieceName>,
     pub(super) bytes: u64,
@@ -85,6 +87,13 @@ impl ArchiveProgress {
 
     pub(super) fn is_live(&self) -> bool {
         matches!(self.phase, ArchivePhase::Beginning | ArchivePhase::Running)
+    }
+
+    /// Returns true the first time that its backup lies in the future. No restore to the present could begin with it.
+    pub(super) fn notice_wrong_date(&mut self, now_ms: u64) -> bool {
+        let is_new = !self.is_misdated && is_in_future(self.taken_at_ms, now_ms);
+        self.is_misdated |= is_new;
+        is_new
     }
 
     pub(super) fn end(&mut self, gap: Option<String>) {
@@ -249,5 +258,17 @@ impl OpenArchive {
         if !is_live && let Ok(mut writer) = self.writer.try_lock() {
             *writer = None;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_backup_from_the_future_is_noticed_once() {
+        let mut progress = ArchiveProgress { taken_at_ms: 900_000, ..ArchiveProgress::default() };
+        let noticed = [900_000, 100, 200].map(|now_ms| progress.notice_wrong_date(now_ms));
+        assert_eq!(noticed, [false, true, false]);
     }
 }

@@ -103,7 +103,12 @@ impl Archiver {
         self.hold_journal(region);
         self.review();
         // The archive of a failed backup is closed instead, and must not cut short the pause before the retry.
-        if had_live && newest.is_some_and(|newest| newest.progress().phase == ArchivePhase::Ended) {
+        let needs_backup = |newest: Arc<OpenArchive>| {
+            let mut progress = newest.progress();
+            progress.phase == ArchivePhase::Ended
+                || progress.notice_wrong_date(region.data().clock_ms())
+        };
+        if had_live && newest.is_some_and(needs_backup) {
             self.ended.notify_one();
         }
         self.added.notify_one();

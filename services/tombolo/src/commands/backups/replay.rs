@@ -175,6 +175,12 @@ fn report(replayed: &Replayed) {
             replayed.without_cause
         ));
     }
+    if replayed.misdated_pieces > 0 {
+        print_note(&format!(
+            "archived files included although a wrong clock has dated them later: {}",
+            replayed.misdated_pieces
+        ));
+    }
     for (member, heard_ms) in &replayed.unheard {
         let since = heard_at(*heard_ms).map(|time| format!(" since {time}")).unwrap_or_default();
         print_note(&format!(

@@ -5,8 +5,8 @@ use std::fs;
 
 use super::{
     bounded_counters, changes, changing_quorums, claims, declared_home, expiry, folder, frames,
-    listeners, pages, partial_copies, protocol_4, protocol_5, protocol_6, protocol_7, redis,
-    relative, requests, revisions, rows, sendings, strategies, sub_batches, texts, tunnels,
+    listeners, own_times, pages, partial_copies, protocol_4, protocol_5, protocol_6, protocol_7,
+    redis, relative, requests, revisions, rows, sendings, strategies, sub_batches, texts, tunnels,
     volatile_caches,
 };
 
@@ -70,6 +70,7 @@ fn every_golden_file_is_checked() {
     let names = names.chain(requests::responses().into_iter().map(|(name, _)| name));
     let names = names.chain(listeners::NAMES).chain([changing_quorums::NAME]).chain(tunnels::NAMES);
     let names = names.chain(protocol_6::NAMES).chain(protocol_7::NAMES).chain(claims::NAMES);
+    let names = names.chain(own_times::NAMES);
     let names = names.chain([declared_home::NAME]).chain(volatile_caches::NAMES);
     let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES).chain(texts::NAMES);
     let names = names.chain(expiry::NAMES).chain([sub_batches::NAME]).chain(sendings::NAMES);

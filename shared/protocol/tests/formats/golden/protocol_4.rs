@@ -60,7 +60,7 @@ fn increment() -> Arc<TentativeWrite> {
     let written = WriteId { dot: Dot::new(us(), 8), stamp: in_epoch(3, 0) };
     let total = CounterDelta::Adjusted(Tally { up: 7, down: 0, restarted_at: 0 });
     let delta = Delta::new(vec![Dot::new(us(), 4)], DeltaBody::Counter(total));
-    Arc::new(TentativeWrite { written, delta, increment: 5 })
+    Arc::new(TentativeWrite::new(written, &delta, 5))
 }
 
 pub(crate) fn void_write() -> VoidWrite {

@@ -48,16 +48,14 @@ impl Leader {
         let ItemKey { table, key } = item.clone();
         Ok(Some((self.change(written, Body::Items(vec![ItemDelta { table, key, delta }])), state)))
     }
+}
 
-    /// Returns the first stamp from a claim's own on whose counter ends in the low byte of its term. So claims of
-    /// nearby terms differ in time, even if their leaders' clocks agree.
-    pub(in crate::leader) fn mark_by_term(&mut self, stamp: HybridTimestamp) -> HybridTimestamp {
-        let time = stamp.to_bits();
-        let gap = u64::from(stamp.epoch().claim).wrapping_sub(time) & 0xff;
-        let marked = HybridTimestamp::from_bits(time.saturating_add(gap)).in_epoch(stamp.epoch());
-        self.applier.observe(marked);
-        marked
-    }
+/// Returns the first stamp from `stamp` on whose counter ends in the low byte of the claim's `term`. So claims of
+/// nearby terms differ in time, even if their leaders' clocks agree.
+pub(in crate::leader) fn marked_by_term(stamp: HybridTimestamp, term: u32) -> HybridTimestamp {
+    let time = stamp.to_bits();
+    let gap = u64::from(term).wrapping_sub(time) & 0xff;
+    HybridTimestamp::from_bits(time.saturating_add(gap)).in_epoch(stamp.epoch())
 }
 
 /// Returns true if the latest write of `state` is a rewrite of the recorded claim.

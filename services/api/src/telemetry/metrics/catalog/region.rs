@@ -79,9 +79,9 @@ fn report_cluster(region: &Region, out: &mut Section) {
         .millis(&[], region.data().hybrid_clock_ms());
     out.gauge(
         "tombolo_clock_ahead_seconds",
-        "How far the hybrid clock is ahead of the wall clock. It follows peers by at most leader.clock_skew_ms_max.",
+        "How far the hybrid clock is ahead of the region's clock. It follows peers by at most leader.clock_skew_ms_max.",
     )
-    .millis(&[], region.data().hybrid_clock_ms().saturating_sub(region.data().now_ms()));
+    .millis(&[], region.data().hybrid_clock_ms().saturating_sub(region.data().clock_ms()));
 }
 
 fn report_backups(region: &Region, out: &mut Section) {

@@ -120,5 +120,7 @@ impl<'a> RegionsAtTime<'a> {
 }
 
 fn first_piece_after(backup: &FoundBackup<'_>, until_ms: u64) -> Option<PieceName> {
-    backup.pieces.chain().iter().copied().find(|name| name.closed_ms >= until_ms)
+    let chain = backup.pieces.chain();
+    let closed = PieceName::closed_by(chain, backup.manifest.taken_at_ms, until_ms);
+    closed.last().filter(|last| last.closed_ms == until_ms).or(chain.get(closed.len())).copied()
 }

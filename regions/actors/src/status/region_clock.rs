@@ -1,24 +1,26 @@
-//! A `strong` read must judge deadlines as of its view, which lacks the writes that are decided but not yet durable.
+//! A region has one clock: its machine's, unless a majority of the regions disputes that. The leader reads no other.
 //!
+//! A `strong` read must judge deadlines as of its view, which lacks the writes that are decided but not yet durable.
 //! A lock ends at 100. The leader renews it at 99, and publishes that at 103. A read at 101 would find it expired,
 //! although it never was. So the time of the view stays at 99 until the renewal is in it.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The clock by which a home judges deadlines.
-pub(crate) struct HomeClock {
+/// The clock by which a region stamps changes and judges deadlines.
+pub(crate) struct RegionClock {
     read: Box<dyn Fn() -> u64 + Send + Sync>,
     /// The times of the decisions that no view shows yet, the earliest first.
     unpublished_ms: Mutex<VecDeque<u64>>,
 }
 
-impl HomeClock {
+impl RegionClock {
     /// `read` returns the region's time, in ms since 1970.
     pub(crate) fn new(read: impl Fn() -> u64 + Send + Sync + 'static) -> Arc<Self> {
         Arc::new(Self { read: Box::new(read), unpublished_ms: Mutex::default() })
     }
 
+    /// Returns the time in ms since 1970. It can step in both directions, and never waits for a peer.
     pub(crate) fn now_ms(&self) -> u64 {
         (self.read)()
     }
@@ -49,9 +51,9 @@ impl HomeClock {
     }
 }
 
-impl core::fmt::Debug for HomeClock {
+impl core::fmt::Debug for RegionClock {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        f.debug_tuple("HomeClock").field(&self.unpublished_ms).finish()
+        f.debug_tuple("RegionClock").field(&self.unpublished_ms).finish()
     }
 }
 
@@ -65,7 +67,7 @@ mod tests {
     fn the_time_of_views_stays_at_the_earliest_unpublished_decision() {
         let now_ms = Arc::new(AtomicU64::new(99));
         let shared = Arc::clone(&now_ms);
-        let clock = HomeClock::new(move || shared.load(Ordering::Relaxed));
+        let clock = RegionClock::new(move || shared.load(Ordering::Relaxed));
         assert_eq!(clock.hold(), 99);
         now_ms.store(101, Ordering::Relaxed);
         assert_eq!(clock.hold(), 101);
