@@ -15,7 +15,7 @@ mod replication_handle;
 mod status;
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use arc_swap::ArcSwap;
@@ -52,6 +52,8 @@ pub(crate) struct Links {
     pub(crate) pubsub: PubSub,
     pub(crate) cadence: Cadence,
     is_collection_held: AtomicBool,
+    /// The last time of this region's clock that a vote with all peers has left standing.
+    undisputed_at_ms: AtomicU64,
     peers: ArcSwap<BTreeMap<RegionId, Arc<Link>>>,
     /// Signals when a peer's vector grows, a heartbeat is answered, or a peer is added or removed.
     acknowledged: watch::Sender<u64>,
@@ -113,6 +115,7 @@ impl Links {
             pubsub: PubSub::new(own),
             cadence: Cadence::default(),
             is_collection_held: AtomicBool::new(false),
+            undisputed_at_ms: AtomicU64::new(u64::MAX),
             peers: ArcSwap::default(),
             acknowledged: watch::Sender::new(0),
             pause_file: Mutex::default(),

@@ -1,6 +1,7 @@
 //! The links know the peers' clocks from their heartbeats.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
@@ -13,6 +14,8 @@ use crate::status::region_clock::RegionClock;
 /// The time in which a running peer answers its first heartbeat.
 const CLOCKS_WAIT: Duration = Duration::from_secs(3);
 const CLOCKS_POLL: Duration = Duration::from_millis(20);
+/// The time for which a vote for this region's clock stands. Each write would otherwise pay for three votes.
+const VOTE_LIFE_MS: u64 = 100;
 
 impl Links {
     /// Reads this region's clock and the known clocks of its peers.
@@ -27,15 +30,23 @@ impl Links {
 
     /// Returns this region's time, or its peers' if they dispute it by more than `skew_max`.
     pub(crate) fn undisputed_ms(&self, skew_max: Duration) -> u64 {
+        let own_ms = wall_ms();
         #[cfg(feature = "planted-bugs")]
         if crate::planted::ignores_other_clocks() {
-            return wall_ms();
+            return own_ms;
         }
+        // A step of the clock ends the last vote at once, in either direction.
+        let age_ms = own_ms.checked_sub(self.undisputed_at_ms.load(Ordering::Relaxed));
         // It takes two peers to outvote this region.
-        if self.count() < 2 {
-            return wall_ms();
+        if age_ms.is_some_and(|age_ms| age_ms <= VOTE_LIFE_MS) || self.count() < 2 {
+            return own_ms;
         }
-        self.clocks().undisputed_ms(ms(skew_max))
+        let vote = self.clocks();
+        let undisputed_ms = vote.undisputed_ms(ms(skew_max));
+        if undisputed_ms == vote.own_ms && vote.peers.len() == self.count() {
+            self.undisputed_at_ms.store(undisputed_ms, Ordering::Relaxed);
+        }
+        undisputed_ms
     }
 
     /// Waits briefly until a peer confirms this region's clock, or all peers' clocks are known.
