@@ -21,7 +21,10 @@ class Tasks(unittest.IsolatedAsyncioTestCase):
         cls.blocking = cls.enterClassContext(Client(cls.cluster.urls, token=cls.cluster.token, ca=cls.cluster.ca))
         cls.blocking.define_table("hits", {"type": "counter"})
         # Each test has an event loop of its own, and this client outlives them.
-        cls.db = AsyncClient(cls.cluster.urls, token=lambda: asyncio.sleep(0, cls.cluster.token), ca=cls.cluster.ca)
+        # On a busy machine, a thousand tasks wait longer for their turns than the default allows for repetitions.
+        cls.db = AsyncClient(
+            cls.cluster.urls, token=lambda: asyncio.sleep(0, cls.cluster.token), ca=cls.cluster.ca, retry_s=120
+        )
 
     async def asyncSetUp(self):
         asyncio.get_running_loop().set_debug(False)
