@@ -167,6 +167,7 @@ counted! {
         IncarnationInherited => "incarnation kept by a takeover while a peer was silent",
         RollbackNoticed => "restored database noticed by a node",
         PagedInFile => "pages written to a state file",
+        RunInLargeFile => "sorted run kept in a large state file",
         PagedInDatabase => "pages written to a database",
         LargeItemLoaded => "large item loaded",
         LargeItemEvicted => "large item evicted",

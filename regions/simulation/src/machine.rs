@@ -91,6 +91,7 @@ pub(crate) struct Machine {
     /// True once a clean shutdown has handed over. It then no longer waits for disk space.
     is_stopping: Cell<bool>,
     page_bytes: usize,
+    large_file_caches: u64,
     commit_us: u64,
     materialize_us: u64,
     has_stalls: bool,
@@ -116,6 +117,7 @@ impl Machine {
             threads: RefCell::default(),
             is_stopping: Cell::default(),
             page_bytes: plan.page_bytes(site_of(process.region)),
+            large_file_caches: plan.large_file_caches(),
             commit_us: plan.tuning.sync_us,
             materialize_us: plan.tuning.materialize_us,
             has_stalls: plan.seed.is_multiple_of(2),
@@ -199,6 +201,10 @@ impl Host for Machine {
 
     fn page_bytes(&self) -> usize {
         self.page_bytes
+    }
+
+    fn large_file_caches(&self) -> u64 {
+        self.large_file_caches
     }
 
     fn part_bytes(&self) -> NonZeroUsize {

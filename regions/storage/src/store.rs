@@ -66,6 +66,8 @@ pub struct StoreOptions {
     pub cache_bytes: usize,
     /// The most sorted runs in the state file. Below 2, layers go straight to its main table.
     pub runs_max: usize,
+    /// A state file is large if it exceeds the cache this many times. It then gets only one durable commit for each layer.
+    pub large_file_caches: u64,
     /// True if background threads [write the state](crate::WriteBufferOptions) and read ahead of replay.
     pub has_state_thread: bool,
     /// The limits of the idempotency ledger.
@@ -77,6 +79,10 @@ pub struct StoreOptions {
 }
 
 impl StoreOptions {
+    /// The usual [`Self::large_file_caches`]. redb's map of free pages takes about 1/2,900 of the file, so here it is half
+    /// as large as a chunk of a merge. Below, it costs less than the pages that chunks without durability write twice.
+    pub const LARGE_FILE_CACHES: u64 = 350;
+
     fn new_collection_cache(&self) -> Arc<CollectionCache> {
         let OverlayOptions { collections_bytes_max, page_bytes, .. } = self.overlay;
         CollectionCache::new(collections_bytes_max, page_bytes, &self.memory, &self.cache_pool)
@@ -199,6 +205,7 @@ impl Store {
             .with_collections(options.new_collection_cache());
         let was_integrity_checked = outage::has_occurred(&*disk).map_err(StorageError::Disk)?;
         if was_integrity_checked {
+            tracing::info!("the machine has restarted uncleanly; checking the whole state file");
             state.check_integrity()?;
         }
         let marker = RunMarker::create(&disk).map_err(StorageError::Disk)?;
@@ -206,7 +213,7 @@ impl Store {
         let state = Arc::new(state.with_run_marker(marker));
         let compactor = Compactor::new(waiting);
         compactor.remove_copy()?;
-        let file = Box::new(StateFile::new(&state, compactor, options.runs_max));
+        let file = Box::new(StateFile::new(&state, compactor, options));
         let replayed = catch_damage(|| Replay::from_checkpoint(file, &reader, options, overflow));
         let (Replay { applier: recovered, overlay, sealed, materialized, .. }, materializer) =
             replayed.inspect_err(|error| state.abandon_if_damaged(error))?;

@@ -63,6 +63,7 @@ pub(crate) fn store_options(journal: JournalOptions, overlay: OverlayOptions) ->
         overlay,
         cache_bytes: 1 << 20,
         runs_max: RUNS,
+        large_file_caches: StoreOptions::LARGE_FILE_CACHES,
         memory: MemoryBudget::unlimited(),
         cache_pool: crate::CachePool::default(),
         has_state_thread: false,

@@ -44,6 +44,8 @@ pub fn store_options(settings: &Settings) -> Result<StoreOptions, StartError> {
         },
         cache_bytes: settings.state_cache_bytes(),
         runs_max: settings.state.runs_max,
+        large_file_caches: host::with_simulated(|host| host.large_file_caches())
+            .unwrap_or(StoreOptions::LARGE_FILE_CACHES),
         has_state_thread: !host::is_simulated(),
         requests: LedgerLimits {
             ttl_ms: u64::try_from(settings.requests.idempotency_ttl.as_millis())

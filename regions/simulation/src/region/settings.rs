@@ -90,6 +90,7 @@ pub(crate) fn store_options(env: &mut WorldEnv) -> StoreOptions {
         },
         cache_bytes: 1 << 16,
         runs_max: RUNS,
+        large_file_caches: StoreOptions::LARGE_FILE_CACHES,
         memory: MemoryBudget::unlimited(),
         cache_pool: CachePool::default(),
         has_state_thread: false,

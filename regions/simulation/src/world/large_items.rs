@@ -20,7 +20,9 @@ impl World {
             PathKind::PagedInFile
         };
         let is_full = open.data().view().overlay_layers() > env.plan.tuning.sealed_layers_max;
+        let has_runs = open.data().view().state_runs() > 0;
         let counts = [
+            (PathKind::RunInLargeFile, u64::from(has_runs && env.plan.large_file_caches() == 0)),
             (PathKind::OverlayFull, u64::from(is_full)),
             (paged, used.pages_written),
             (PathKind::LargeItemLoaded, used.loads),

@@ -183,6 +183,7 @@ fn options(random: &mut Random) -> StoreOptions {
         // The cache also bounds a slice of an index build.
         cache_bytes: [1 << 10, 1 << 16][usize::try_from(random.below(2)).unwrap()],
         runs_max: [2, 4, 16][usize::try_from(random.below(3)).unwrap()],
+        large_file_caches: [0, u64::MAX][usize::try_from(random.below(2)).unwrap()],
         memory: MemoryBudget::unlimited(),
         cache_pool: CachePool::default(),
         has_state_thread: false,

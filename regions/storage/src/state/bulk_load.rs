@@ -91,8 +91,7 @@ impl StateDatabase {
         catalog.record_spaces(spaces);
         let mut without = StateCheckpoint { catalog, ..checkpoint };
         without.committed.voided_after_ms = None;
-        let mut transaction = self.database.begin_write()?;
-        transaction.set_quick_repair(true);
+        let transaction = self.begin_durable()?;
         write_meta(&transaction, &before, &without)?;
         Ok(transaction.commit()?)
     }
@@ -101,8 +100,7 @@ impl StateDatabase {
     pub(crate) fn finish_load(&self, checkpoint: &StateCheckpoint) -> Result<(), StorageError> {
         let builds =
             Builds::of(&Indexes::of(&checkpoint.catalog), &self.snapshot()?, &Layer::default())?;
-        let mut transaction = self.database.begin_write()?;
-        transaction.set_quick_repair(true);
+        let transaction = self.begin_durable()?;
         builds.write(&transaction, &Builds::default())?;
         // Readers expect these tables even if there are no items.
         transaction.open_table(ITEMS)?;

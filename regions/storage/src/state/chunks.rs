@@ -34,6 +34,13 @@ impl StateDatabase {
         transaction.set_durability(Durability::None)?;
         Ok(transaction)
     }
+
+    /// Begins a transaction whose commit is durable and records the free pages, so that no restart walks the file.
+    pub(super) fn begin_durable(&self) -> Result<WriteTransaction, StorageError> {
+        let mut transaction = self.database.begin_write()?;
+        transaction.set_quick_repair(true);
+        Ok(transaction)
+    }
 }
 
 impl<'a> ChunkWriter<'a> {

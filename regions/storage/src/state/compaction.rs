@@ -148,9 +148,8 @@ impl TableCopy<'_> {
                 list => self.table(TableDefinition::<&[u8], ()>::new(list)),
             }?;
         }
-        let mut transaction = self.to.database.begin_write()?;
+        let transaction = self.to.begin_durable()?;
         transaction.open_table(META)?.remove(ROWS_PEAK)?;
-        transaction.set_quick_repair(true);
         transaction.commit()?;
         Ok(self.budget_bytes > 0)
     }

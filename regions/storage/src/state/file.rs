@@ -4,21 +4,30 @@ use std::sync::Arc;
 
 use tombolo_replication::Catalog;
 
+use super::layer_writer::FileLimits;
 use super::{Compactor, StateCheckpoint, StateDatabase, StateSource, StateStore, Sweeps};
-use crate::StorageError;
 use crate::layer::Layer;
+use crate::{StorageError, StoreOptions};
 
 #[derive(Debug)]
 pub(crate) struct StateFile {
     state: Arc<StateDatabase>,
     sweeps: Sweeps,
     compactor: Compactor,
-    runs_max: usize,
+    limits: FileLimits,
 }
 
 impl StateFile {
-    pub(crate) fn new(state: &Arc<StateDatabase>, compactor: Compactor, runs_max: usize) -> Self {
-        Self { state: Arc::clone(state), sweeps: Sweeps::default(), compactor, runs_max }
+    pub(crate) fn new(
+        state: &Arc<StateDatabase>,
+        compactor: Compactor,
+        options: &StoreOptions,
+    ) -> Self {
+        let limits = FileLimits {
+            runs_max: options.runs_max,
+            large_bytes: options.large_file_caches.saturating_mul(options.cache_bytes as u64),
+        };
+        Self { state: Arc::clone(state), sweeps: Sweeps::default(), compactor, limits }
     }
 }
 
@@ -39,7 +48,7 @@ impl StateStore for StateFile {
         before: &Catalog,
         after: &StateCheckpoint,
     ) -> Result<u64, StorageError> {
-        self.state.materialize(layer, before, after, &mut self.sweeps, self.runs_max)
+        self.state.materialize(layer, before, after, &mut self.sweeps, self.limits)
     }
 
     fn write_slice(&mut self, checkpoint: &StateCheckpoint) -> Result<u64, StorageError> {

@@ -1,7 +1,11 @@
 //! This module writes a layer to the state, together with one slice of the background work.
 //!
 //! The slice builds indexes, and removes expired items, tombstones and idempotency records. One commit makes
-//! both durable. A part of the runs is merged afterwards.
+//! both durable. A part of the runs is merged with each layer.
+//!
+//! Each durable commit rewrites redb's map of free pages, which takes 350 MiB in a file of 1 TiB. So a large file
+//! gets no other such commit: it merges first, and the layer's commit covers the merge. A small file spends further
+//! commits to reuse its pages sooner, and to write fewer of them twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,6 +26,14 @@ use crate::keys::byte_range::ByteRange;
 use crate::keys::indexes::Indexes;
 use crate::keys::item_bytes::table_bytes;
 use crate::layer::Layer;
+
+/// The limits that decide how a layer is written.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct FileLimits {
+    pub(super) runs_max: usize,
+    /// The size above which the file is large.
+    pub(super) large_bytes: u64,
+}
 
 /// The progress of garbage collection, which lasts from one commit to the next.
 #[derive(Debug, Default)]
@@ -45,16 +57,16 @@ impl StateDatabase {
     ///
     /// Empties the tables dropped between `before` and `after`, and skips their entries. Collects tombstones
     /// and expired items within the horizon from the written rows and from those that `sweeps` visit.
-    pub(crate) fn materialize(
+    pub(super) fn materialize(
         &self,
         layer: &Layer,
         before: &Catalog,
         after: &StateCheckpoint,
         sweeps: &mut Sweeps,
-        runs_max: usize,
+        limits: FileLimits,
     ) -> Result<u64, StorageError> {
         // A clean shutdown skips the integrity check, so damage may first appear here.
-        let result = catch_damage(|| self.write_layer(layer, before, after, sweeps, runs_max));
+        let result = catch_damage(|| self.write_layer(layer, before, after, sweeps, limits));
         result.inspect_err(|error| {
             // Closing would make the partial layer durable. After an I/O error, redb writes nothing anyway.
             if !error.is_state_io_error() {
@@ -69,14 +81,17 @@ impl StateDatabase {
         before: &Catalog,
         after: &StateCheckpoint,
         sweeps: &mut Sweeps,
-        runs_max: usize,
+        limits: FileLimits,
     ) -> Result<u64, StorageError> {
-        self.reclaim_pages()?;
+        let is_large = self.pages.file_bytes()? > limits.large_bytes;
+        if !is_large {
+            self.reclaim_pages()?;
+        }
         let indexes = Indexes::of(&after.catalog);
         let snapshot = self.snapshot()?;
         let mut builds = Builds::of(&indexes, &snapshot, layer)?;
         let mut writer = ChunkWriter::new(self, &indexes, after.catalog.gate());
-        let plan = RunPlan::new(&snapshot, &after.catalog, layer.item_count(), runs_max);
+        let plan = RunPlan::new(&snapshot, &after.catalog, layer.item_count(), limits.runs_max);
         let has_run = plan.has_run(layer, &snapshot)?;
         let run = has_run.then(|| RunWriter::new(self, layer.item_count())).transpose()?;
         let may_expire = snapshot.earliest_deadline.is_some();
@@ -92,8 +107,11 @@ impl StateDatabase {
             writer.write_edits()?;
         }
         self.write_requests(&snapshot, layer, after.replay_from)?;
+        if is_large {
+            self.merge_runs(plan, Self::begin_chunk)?;
+        }
 
-        let mut transaction = self.database.begin_write()?;
+        let transaction = self.begin_durable()?;
         self.record_peak(&transaction)?;
         let mut rows =
             ItemTables::open(self, &transaction, &mut writer.edits, after.catalog.gate())?;
@@ -110,18 +128,17 @@ impl StateDatabase {
         drop(snapshot);
         write_void(&transaction, &layer.void_writes(u64::MAX), (before, &after.catalog))?;
         write_meta(&transaction, before, after)?;
-        transaction.set_quick_repair(true);
         transaction.commit()?;
-        self.merge_runs(plan)?;
+        if !is_large {
+            self.merge_runs(plan, Self::begin_durable)?;
+        }
         Ok(collected)
     }
 
     /// Commits an empty transaction to free the pages of the second-to-last state. redb frees them only in a
     /// commit that starts after their last reader ends; otherwise the file would hold three states.
     fn reclaim_pages(&self) -> Result<(), StorageError> {
-        let mut transaction = self.database.begin_write()?;
-        transaction.set_quick_repair(true);
-        Ok(transaction.commit()?)
+        Ok(self.begin_durable()?.commit()?)
     }
 }
 

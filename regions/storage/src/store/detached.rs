@@ -34,8 +34,7 @@ impl DetachedState {
         let state =
             StateDatabase::open(&disk, OpenMode::Existing, (options.cache_bytes, has_thread))?
                 .with_collections(options.new_collection_cache());
-        let file =
-            Box::new(StateFile::new(&Arc::new(state), Compactor::new(disk), options.runs_max));
+        let file = Box::new(StateFile::new(&Arc::new(state), Compactor::new(disk), options));
         let (replay, materializer) = Replay::open(file, options, |_| Ok(NO_POSITION))?;
         Ok(Self { replay, materializer, has_thread })
     }

@@ -37,6 +37,7 @@ pub(crate) fn digests_agree(view: &View, model: &StoreModel) -> Result<(), Failu
         },
         cache_bytes: 1 << 16,
         runs_max: 0,
+        large_file_caches: StoreOptions::LARGE_FILE_CACHES,
         memory: MemoryBudget::unlimited(),
         cache_pool: CachePool::default(),
         has_state_thread: false,

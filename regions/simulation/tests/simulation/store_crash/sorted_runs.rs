@@ -8,10 +8,11 @@ use super::{StoreHistory, failure::Failure, life::StoreProcess};
 const CALLS: u64 = 200;
 
 /// Returns the number of runs after the recovery.
-fn recover_from_crash_at(call: u64) -> Result<usize, Failure> {
+fn recover_from_crash_at(call: u64, large_file_caches: u64) -> Result<usize, Failure> {
     let mut history = StoreHistory::new(1, None);
     (history.options.overlay.seal_bytes, history.options.overlay.sealed_layers_max) = (1, 2);
     (history.options.cache_bytes, history.options.runs_max) = (1 << 16, 4);
+    history.options.large_file_caches = large_file_caches;
     history.peer.record_protocol(5)?;
     history.tolerate_crash(|history| {
         let (store, identity) = history.open()?;
@@ -34,12 +35,24 @@ fn recover_from_crash_at(call: u64) -> Result<usize, Failure> {
     Ok(runs)
 }
 
-#[test]
-fn a_crash_at_any_step_of_writing_or_merging_runs_loses_nothing() {
+fn assert_each_crash_loses_nothing(large_file_caches: u64) {
     let mut runs: Vec<usize> = (1..=CALLS)
-        .map(|call| recover_from_crash_at(call).map_err(|it| format!("call {call}: {it}")).unwrap())
+        .map(|call| {
+            let runs = recover_from_crash_at(call, large_file_caches);
+            runs.map_err(|it| format!("call {call}: {it}")).unwrap()
+        })
         .collect();
     runs.dedup();
     assert!(!runs.is_sorted(), "no run was merged: {runs:?}");
     assert!(runs.contains(&2), "no runs have gathered: {runs:?}");
+}
+
+#[test]
+fn a_crash_at_any_step_of_writing_or_merging_runs_loses_nothing() {
+    assert_each_crash_loses_nothing(u64::MAX);
+}
+
+#[test]
+fn a_crash_within_the_single_commit_of_a_large_file_loses_nothing() {
+    assert_each_crash_loses_nothing(0);
 }

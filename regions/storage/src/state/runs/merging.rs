@@ -8,7 +8,7 @@
 
 use core::ops::Bound;
 
-use redb::{ReadableTable, ReadableTableMetadata, Table};
+use redb::{ReadableTable, ReadableTableMetadata, Table, WriteTransaction};
 use tombolo_replication::Catalog;
 use tombolo_replication::index::Direction;
 
@@ -73,12 +73,16 @@ impl RunPlan {
 
 impl StateDatabase {
     /// Merges the rows that are due, and more while there are too many runs. Deletes the runs that are empty.
-    pub(in crate::state) fn merge_runs(&self, plan: RunPlan) -> Result<(), StorageError> {
+    /// `begin` begins the transaction of each chunk.
+    pub(in crate::state) fn merge_runs(
+        &self,
+        plan: RunPlan,
+        begin: fn(&Self) -> Result<WriteTransaction, StorageError>,
+    ) -> Result<(), StorageError> {
         let mut kept_rows = None;
         let mut has_more = !self.runs()?.is_empty();
         while has_more {
-            let mut transaction = self.database.begin_write()?;
-            transaction.set_quick_repair(true);
+            let transaction = begin(self)?;
             let mut tables = RowTables::open(self, |table| transaction.open_table(table))?;
             let rows = tables.run_rows()?;
             let kept_rows = *kept_rows.get_or_insert_with(|| rows - plan.due_rows(rows));

@@ -1,14 +1,16 @@
 //! These tests compare a state file that has runs with a map.
 
 use std::collections::BTreeMap;
+use std::fs;
 
 use tombolo_datatypes::{DataType, Operation};
 use tombolo_replication::index::Direction;
 use tombolo_replication::{ItemKey, TableId};
 
-use crate::KeyRange;
 use crate::keys::item_bytes::mix;
-use crate::test_store::{NEVER_SEALS, RUNS, TestStore, item, number, visible};
+use crate::state::FILE;
+use crate::test_store::{NEVER_SEALS, RUNS, TestStore, item, number, open, visible};
+use crate::{KeyRange, OpenMode};
 
 const ITEMS: u64 = 2_000;
 
@@ -54,6 +56,15 @@ impl Large {
         }
     }
 
+    /// Extends the file with a hole, so that redb's map of free pages has the size of a large file's.
+    fn extend_file(mut self, bytes: u64) -> Self {
+        let (disk, directory) = self.region.close();
+        disk.open(FILE).unwrap().set_len(bytes + 4_096).unwrap();
+        let store = open(&disk, OpenMode::Existing, NEVER_SEALS).unwrap();
+        self.region = TestStore::from_store(store, disk, directory);
+        self
+    }
+
     fn runs(&self) -> usize {
         self.region.view().state_runs()
     }
@@ -89,6 +100,30 @@ fn runs_stay_within_their_limit_and_survive_reopening() {
         let range = KeyRange::all().in_order(direction);
         large.region.view().assert_walks_as_it_scans(&large.table, &range);
     }
+    large.assert_whole();
+}
+
+/// Returns the bytes that this thread has written to files.
+fn written_bytes() -> u64 {
+    let io = fs::read_to_string("/proc/thread-self/io").unwrap();
+    io.lines().find_map(|line| line.strip_prefix("wchar: ")).unwrap().parse().unwrap()
+}
+
+#[test]
+fn a_layer_of_a_large_file_writes_the_map_of_free_pages_once() {
+    const FILE_BYTES: u64 = 128 << 30;
+    const MAP_BYTES: u64 = FILE_BYTES / 2_900;
+    let mut large = Large::new(true);
+    large.scatter(RUNS);
+    let mut large = large.extend_file(FILE_BYTES);
+    for _ in 0..3 {
+        let before = written_bytes();
+        large.scatter(1);
+        let bytes = written_bytes() - before;
+        assert!((MAP_BYTES / 2..MAP_BYTES * 5 / 4).contains(&bytes), "{bytes} bytes");
+        assert!((1..=RUNS).contains(&large.runs()));
+    }
+    large.region = large.region.reopen(NEVER_SEALS);
     large.assert_whole();
 }
 
@@ -157,11 +192,11 @@ fn a_compaction_keeps_the_runs_of_the_tables_that_are_left() {
     large.expected.clear();
     large.write_layer(0..160);
     large.write_layer(0..160);
-    let before_bytes = large.region.used_bytes(crate::state::FILE);
+    let before_bytes = large.region.used_bytes(FILE);
     large.region.drop_table("notes");
     large.region.commit_and_install();
     large.region.settle();
-    assert!(large.region.used_bytes(crate::state::FILE) < before_bytes / 2);
+    assert!(large.region.used_bytes(FILE) < before_bytes / 2);
     assert!(large.runs() > 0);
     large.assert_whole();
 }

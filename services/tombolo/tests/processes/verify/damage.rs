@@ -85,6 +85,7 @@ fn change(directory: &Path, stage: impl FnOnce(&mut Store)) {
         },
         cache_bytes: 1 << 20,
         runs_max: 0,
+        large_file_caches: StoreOptions::LARGE_FILE_CACHES,
         memory: MemoryBudget::unlimited(),
         has_state_thread: false,
         requests: LedgerLimits::default(),
