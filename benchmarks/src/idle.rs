@@ -14,7 +14,7 @@ use crate::reactions::start_demo;
 use crate::report::{GoalThreshold, ReportTable, median, mib, per_second, quotient};
 use crate::run::{BenchRun, Benchmark};
 
-/// Memory grows in steps of huge pages, so several spaces are added.
+/// The memory of one space is small beside the noise, so several spaces are added.
 const FURTHER_SPACES: u32 = 4;
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 const SPACE_TIMEOUT: Duration = Duration::from_mins(1);

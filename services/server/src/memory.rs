@@ -2,20 +2,21 @@
 
 mod available;
 
+use core::time::Duration;
 use std::collections::BTreeMap;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::Command;
 use std::{env, io};
 
+use tokio::time::sleep;
 use tombolo_settings::Settings;
 
-/// By default mimalloc keeps freed memory for four seconds, and asks for huge pages. That is faster, but can
-/// double the size of a small region. Threads also take back pages in which they free something, and an idle one then keeps them.
-const ALLOCATOR_OPTIONS: [(&str, &str); 3] = [
+/// By default mimalloc keeps freed memory for four seconds. That is faster, but can double the size of a small region.
+/// Threads also take back pages in which they free something, and an idle one then keeps them.
+const ALLOCATOR_OPTIONS: [(&str, &str); 2] = [
     // mimalloc waits four times this many milliseconds.
     ("MIMALLOC_PURGE_DELAY", "2"),
-    ("MIMALLOC_ALLOW_THP", "0"),
     ("MIMALLOC_PAGE_RECLAIM_ON_FREE", "-1"),
 ];
 
@@ -28,6 +29,8 @@ const SCARCE_ALLOCATOR_OPTIONS: [(&str, &str); 3] = [
     ("MIMALLOC_GENERIC_COLLECT", "100"),
     ("MIMALLOC_PAGE_FULL_RETAIN", "0"),
 ];
+
+const RELEASE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Applies the memory bound to `settings`, which were read from `config`. Call it before the region opens
 /// anything, because it may start the program again in this process.
@@ -61,26 +64,18 @@ pub(crate) fn fit(settings: &mut Settings, config: Option<&Path>) {
 /// Applies the memory bound to the `settings` of a command that opens a region's state, such as a restore.
 pub fn fit_command_memory(settings: &mut Settings) {
     settings.fit_memory(available::bytes(Path::new("/")));
-    if !settings.has_ample_memory() {
-        avoid_huge_pages();
+}
+
+/// Returns freed memory to the system once its delay has passed. By itself mimalloc does that only while the process
+/// allocates, so a region at rest would keep the memory of its last layer.
+pub(crate) async fn release_freed() {
+    loop {
+        sleep(RELEASE_INTERVAL).await;
+        mimalloc::collect(false);
     }
 }
 
-/// Takes no further huge pages, unless the operator has chosen. Call it before a further space starts.
-///
-/// A space has seven threads, and each keeps a nearly empty page for every size of allocation. Huge pages make
-/// all of these resident.
-pub(crate) fn avoid_huge_pages() {
-    #[cfg(target_os = "linux")]
-    if env::var_os("MIMALLOC_ALLOW_THP").is_none()
-        && let Err(error) = rustix::thread::disable_transparent_huge_pages(true)
-    {
-        tracing::warn!(%error, "cannot turn off huge pages; each space takes more memory");
-    }
-}
-
-/// Executes the program again with the options that its environment lacks. mimalloc reads them before
-/// `main`, and has no safe call to set them.
+/// Executes the program again with the options that its environment lacks. mimalloc reads some of them before `main`.
 fn configure_allocator(config: Option<&Path>, bound: usize) -> io::Result<()> {
     let mut missing = BTreeMap::from(ALLOCATOR_OPTIONS);
     if bound < SCARCE_BYTES {

@@ -92,6 +92,7 @@ async fn serve(
     reload::start(tls.clone(), config.map(Path::to_owned))
         .context("cannot watch the certificates")?;
     systemd::starting();
+    tokio::spawn(memory::release_freed());
     let process = Process::new(&settings, tls);
     if settings.is_witness() {
         return witness(&process, settings, signals).await;

@@ -23,7 +23,7 @@ use super::FAILED_STOP_TIMEOUT;
 use super::runner::Backoff;
 use super::shared::Shared;
 use super::stop::Stop;
-use crate::{erasure, memory};
+use crate::erasure;
 
 /// Runs the spaces beside `default` until the process stops, and then stops them side by side.
 pub(super) async fn supervise(shared: &Arc<Shared>) {
@@ -107,9 +107,6 @@ async fn attempt(shared: &Arc<Shared>, id: SpaceId, part: Part, stop: &Stop) -> 
     if part == Part::Outsider && !part::has_files(shared, id).await? {
         shared.process.spaces.update(|known| drop(known.own.remove(&id)));
         return Ok(());
-    }
-    if part == Part::Copy {
-        memory::avoid_huge_pages();
     }
     let shared = Arc::clone(shared);
     let stop = stop.clone();
