@@ -120,7 +120,7 @@ pub(crate) enum CliCommand {
     Put(Put),
     /// Apply operations to an item, such as incrementing a counter or changing a document's fields.
     Patch(PatchArgs),
-    /// Delete an item.
+    /// Delete an item, or all items with a prefix.
     Delete(Delete),
     /// Write several items together: all or none.
     Transact(Transact),

@@ -238,6 +238,14 @@ pub(crate) enum CliError {
     UnsafeChanges { tables: Vec<String> },
     #[error("{what} {name:?} was not dropped")]
     NotDropped { what: &'static str, name: String },
+    #[error("nothing was deleted")]
+    NotConfirmed,
+    #[error("the region refuses to delete {items}")]
+    DeletionsRefused { items: String },
+    #[error(
+        "new items keep appearing with this prefix; stop their writers, and repeat the command"
+    )]
+    PrefixInUse,
     #[error("space {name:?} exists with other options; change it with `tombolo spaces alter`")]
     SpaceExists { name: String },
     #[error("space {name:?} has been dropped")]
@@ -330,6 +338,8 @@ impl CliError {
             | Self::Different { .. }
             | Self::HomeOutsideSpace { .. }
             | Self::LeftOut
+            | Self::DeletionsRefused { .. }
+            | Self::PrefixInUse
             | Self::WouldLeaveOut
             | Self::IncompleteRestore { .. }
             | Self::OldPlacement { .. }

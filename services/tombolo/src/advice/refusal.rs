@@ -136,7 +136,8 @@ fn on_item(command: &CliCommand, problem: &ProblemBody, space: &str) -> Option<S
 fn is_one_write(command: &CliCommand) -> bool {
     match command {
         CliCommand::Put(put) => put.from.is_none(),
-        CliCommand::Patch(_) | CliCommand::Delete(_) | CliCommand::Transact(_) => true,
+        CliCommand::Delete(delete) => delete.prefix.is_none(),
+        CliCommand::Patch(_) | CliCommand::Transact(_) => true,
         _ => false,
     }
 }
@@ -159,7 +160,7 @@ fn key_with_version(command: &CliCommand) -> Option<&str> {
     match command {
         CliCommand::Put(put) if put.writing.if_match.is_some() => put.key.as_deref(),
         CliCommand::Patch(patch) if patch.writing.if_match.is_some() => Some(&patch.key),
-        CliCommand::Delete(delete) if delete.writing.if_match.is_some() => Some(&delete.key),
+        CliCommand::Delete(delete) if delete.writing.if_match.is_some() => delete.key.as_deref(),
         _ => None,
     }
 }

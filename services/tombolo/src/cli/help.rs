@@ -23,7 +23,7 @@ Data:
   get        Read items
   put        Write an item, or load a file
   patch      Change part of an item, or increment a counter
-  delete     Delete an item
+  delete     Delete an item, or all with a prefix
   scan       List items by key or by index
   conflicts  List the writes that lost, and restore them
 

@@ -83,6 +83,10 @@ pub(crate) struct LoadArgs {
 const HEADING: &str = "Loading a file";
 
 impl LoadArgs {
+    pub(crate) fn pacing(&self) -> PacingArgs {
+        self.pacing.unless(self.dry_run)
+    }
+
     pub(crate) fn options(&self) -> ReadOptions {
         let cells = if self.all_strings { Cells::Texts } else { Cells::Inferred };
         ReadOptions {
@@ -134,15 +138,38 @@ pub(crate) struct PatchArgs {
     pub(crate) writing: WriteArgs,
 }
 
-/// The item to delete.
+/// The item or the items to delete.
 #[derive(Debug, Args)]
+#[command(mut_arg("no_pacing", |option| option.requires("prefix").conflicts_with("key")))]
 pub(crate) struct Delete {
     /// The table's name.
     pub(crate) table: String,
     /// The item's key.
-    pub(crate) key: String,
+    #[arg(required_unless_present = "prefix", conflicts_with_all = ["prefix", "dry_run", "yes"])]
+    pub(crate) key: Option<String>,
+    /// Delete all items whose keys begin with this text. End it with your separator: acme also matches acme2/a.
+    #[arg(long, value_name = "TEXT", value_parser = prefix, conflicts_with_all = ["idempotency_key", "if_match", "if_absent"])]
+    pub(crate) prefix: Option<String>,
+    /// Count the items with the prefix, show what the region would refuse, and delete nothing.
+    #[arg(long, requires = "prefix")]
+    pub(crate) dry_run: bool,
+    /// Delete by the prefix without asking. A script must pass it.
+    #[arg(short, long, requires = "prefix")]
+    pub(crate) yes: bool,
+    #[command(flatten)]
+    pub(crate) pacing: PacingArgs,
     #[command(flatten)]
     pub(crate) writing: WriteArgs,
+}
+
+/// An unset variable of a script must not empty a table.
+fn prefix(text: &str) -> Result<String, &'static str> {
+    if text.is_empty() {
+        return Err(
+            "an empty prefix matches every key; `tombolo tables drop` removes a whole table",
+        );
+    }
+    Ok(text.to_owned())
 }
 
 /// The writes of a transaction.

@@ -22,6 +22,10 @@ impl RestTarget {
         Self::at("/v1/tables").segment(name)
     }
 
+    pub(crate) fn batch(is_dry_run: bool) -> Self {
+        Self::at(if is_dry_run { "/v1/batch/dry-run" } else { "/v1/batch" })
+    }
+
     /// Addresses an item. A key that a proxy might rewrite goes into the query.
     pub(crate) fn item(table: &str, key: &str) -> Self {
         let table = Self::table(table);

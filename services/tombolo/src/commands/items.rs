@@ -5,7 +5,7 @@ use tombolo_bodies::items::WrittenBody;
 
 use super::item_row::{self, EXPIRES_AT, ValueLength};
 use super::value::{self, ValueKind};
-use super::{CommandContext, load};
+use super::{CommandContext, delete_prefix, load};
 use crate::cli::{Delete, Get, OutputFormat, PatchArgs, Put, TimeToLive};
 use crate::client::{RestCall, RestTarget};
 use crate::failure::CliError;
@@ -95,7 +95,14 @@ pub(super) fn patch(cx: &mut CommandContext<'_>, arguments: &PatchArgs) -> Resul
 }
 
 pub(super) fn delete(cx: &mut CommandContext<'_>, arguments: &Delete) -> Result<(), CliError> {
-    let Delete { table, key, writing } = arguments;
+    let Delete { table, key, prefix, writing, .. } = arguments;
+    if let Some(prefix) = prefix {
+        return delete_prefix::run(cx, arguments, prefix);
+    }
+    // The parser requires one of the two.
+    let Some(key) = key else {
+        return Err(CliError::Usage { detail: "delete needs a key, or --prefix".to_owned() });
+    };
     let resource = RestTarget::item(table, key).with_all(&writing.parameters());
     let call = RestCall::new("DELETE", &cx.options.url, resource).headers(writing.headers());
     cx.client.send(call)?;

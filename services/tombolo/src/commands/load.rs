@@ -10,11 +10,9 @@ mod batch;
 mod dry_run;
 mod existing;
 mod lanes;
-mod pacing;
 mod parts;
 mod preview;
 mod progress;
-mod retry;
 mod revisions;
 pub(super) mod whole;
 mod writer;
@@ -29,12 +27,12 @@ use tombolo_files::{ItemFile, SeenKeys};
 use self::batch::BatchWriter;
 use self::existing::ExistingItems;
 use self::lanes::Lanes;
-use self::pacing::LoadPacer;
 use self::progress::LoadProgress;
 use self::writer::{ItemWriter, WriteMode};
 use super::CommandContext;
 use super::tables;
 use crate::cli::Put;
+use crate::commands::pacer::RestPacer;
 use crate::failure::CliError;
 use crate::output::{self, plain, print_note};
 
@@ -83,7 +81,7 @@ fn send(
     let single =
         ItemWriter { client: &cx.client, url: &cx.options.url, arguments, mode, has_default_ttl };
     let existing = ExistingItems::new(cx, &arguments.table, Some(table), progress);
-    let pacer = LoadPacer::new(cx, arguments, source.bar());
+    let pacer = RestPacer::new(cx, arguments.loading.pacing(), source.bar());
     let writer = BatchWriter::new(single, existing, pacer, progress);
     let read = thread::scope(|scope| {
         let mut lanes = Lanes::new((0..jobs).map(|_| {

@@ -4,6 +4,7 @@
 //! So bulk commands send each write through a pacer. It asks the region for its backlog, and holds the write back
 //! while the [window](window::SendWindow) is full. It promises no copies: the end of a load waits for nothing.
 
+mod rest;
 mod window;
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,6 +14,7 @@ use std::time::Instant;
 use indicatif::ProgressBar;
 use tombolo_bodies::backlog::BacklogEntryBody;
 
+pub(super) use self::rest::RestPacer;
 use self::window::{Notice, POLL_INTERVAL, SendWindow, Step, WAIT_MAX, Writes};
 use crate::cli::PacingArgs;
 use crate::failure::CliError;

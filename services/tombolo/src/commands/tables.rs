@@ -5,8 +5,6 @@ mod file;
 mod schema;
 mod strategy;
 
-use std::time::{Duration, Instant};
-
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 use tombolo_bodies::tables::{TableBody, TablesBody};
@@ -14,13 +12,8 @@ use tombolo_bodies::tables::{TableBody, TablesBody};
 use super::{CommandContext, question};
 use crate::cli::{Alter, Define, OutputFormat, TablesArgs, TablesSubcommand, TimeToLive};
 use crate::client::{RestCall, RestReply, RestTarget};
-use crate::commands::pages::Paginator;
-use crate::commands::scan::PAGE_ITEMS;
 use crate::failure::CliError;
-use crate::output::{Grid, plain, print_note, with_spinner};
-
-/// The longest count. After it, the question names the items so far.
-const COUNTING_TIME_MAX: Duration = Duration::from_secs(10);
+use crate::output::{Grid, plain, print_note};
 
 pub(super) fn fetch(cx: &CommandContext<'_>, table: &str) -> Result<TableBody, CliError> {
     send(cx, "GET", RestTarget::table(table))?.read()
@@ -218,30 +211,12 @@ fn confirm_drop(cx: &CommandContext<'_>, table: &str) -> Result<(), CliError> {
         return Ok(());
     }
     fetch(cx, table)?;
-    let items = with_spinner("counting", || count_items(cx, table)).unwrap_or_else(|failure| {
-        print_note(&format!("cannot count the items: {failure}"));
-        "all its items".to_owned()
-    });
+    let items = question::count_items(cx, RestTarget::table(table).segment("items"));
     if question::ask(&format!("Drop the table {table:?} with {items}, in every region?"))? {
         Ok(())
     } else {
         Err(CliError::NotDropped { what: "table", name: table.to_owned() })
     }
-}
-
-/// Counts by a scan, which needs neither the admin listener nor another region.
-fn count_items(cx: &CommandContext<'_>, table: &str) -> Result<String, CliError> {
-    let keys = RestTarget::table(table).segment("items").with("keys_only", "true");
-    let mut pages = Paginator::new(keys.with("consistency", "eventual"), PAGE_ITEMS, None);
-    let began = Instant::now();
-    let mut items = 0;
-    while let Some(page) = pages.next_page(&cx.client, &cx.options.url)? {
-        items += page.len();
-        if began.elapsed() > COUNTING_TIME_MAX {
-            return Ok(format!("at least {items} items"));
-        }
-    }
-    Ok(if items == 1 { "1 item".to_owned() } else { format!("{items} items") })
 }
 
 #[cfg(test)]

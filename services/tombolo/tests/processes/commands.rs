@@ -3,6 +3,7 @@
 mod addresses;
 mod batches;
 mod confirmation;
+mod delete_prefix;
 mod floors;
 mod help;
 mod load;

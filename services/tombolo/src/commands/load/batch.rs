@@ -9,23 +9,25 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tombolo_bodies::items::BatchResultBody;
 use tombolo_files::{FileItem, ItemContent, push_quoted};
 
-use super::dry_run;
 use super::existing::{ExistingItems, SkippedItem};
-use super::pacing::{LoadPacer, request_bytes};
 use super::progress::LoadProgress;
-use super::retry::with_retries;
 use super::revisions::{RevisionWriter, is_revision};
 use super::writer::{ItemOutcome, ItemWriter, WriteMode};
 use crate::cli::TimeToLive;
 use crate::client::{ProblemReply, RestCall, RestTarget};
+use crate::commands::pacer::RestPacer;
+use crate::commands::retry::with_retries;
 use crate::failure::CliError;
+
+/// The length of an entry without its table, key and value, rounded up.
+const ENTRY_OVERHEAD_BYTES: usize = 96;
 
 /// The writer that all threads of a load share.
 #[derive(Debug)]
 pub(super) struct BatchWriter<'a> {
     single: ItemWriter<'a>,
     existing: ExistingItems<'a>,
-    pacer: LoadPacer<'a>,
+    pacer: RestPacer<'a>,
     progress: &'a LoadProgress,
     takes_batches: AtomicBool,
 }
@@ -34,7 +36,7 @@ impl<'a> BatchWriter<'a> {
     pub(super) fn new(
         single: ItemWriter<'a>,
         existing: ExistingItems<'a>,
-        pacer: LoadPacer<'a>,
+        pacer: RestPacer<'a>,
         progress: &'a LoadProgress,
     ) -> Self {
         // The regions agree on each global claim alone, so a batch of them would outlast its timeout.
@@ -45,7 +47,7 @@ impl<'a> BatchWriter<'a> {
 
     /// Writes `items`, whose keys differ.
     pub(super) fn write(&self, mut items: Vec<FileItem>) {
-        if self.pacer.must_split(&items) {
+        if items.len() > 1 && self.pacer.is_too_large(request_bytes(&items)) {
             return self.write_halves(items);
         }
         let revisions: Vec<_> = items.extract_if(.., |item| is_revision(item)).collect();
@@ -113,8 +115,8 @@ impl<'a> BatchWriter<'a> {
             return Ok(());
         }
         let ItemWriter { client, url, arguments, .. } = self.single;
-        let path = if arguments.loading.dry_run { dry_run::PATH } else { "/v1/batch" };
-        let resource = RestTarget::at(path).with_all(&arguments.writing.parameters());
+        let resource = RestTarget::batch(arguments.loading.dry_run);
+        let resource = resource.with_all(&arguments.writing.parameters());
         let reply = client.send(RestCall::new("POST", url, resource).json(body))?;
         let results = reply.items(items.len())?.into_iter().map(|result| {
             let BatchResultBody { status } = reply.parse(result.get())?;
@@ -186,4 +188,11 @@ impl<'a> BatchWriter<'a> {
         });
         body + "]}"
     }
+}
+
+/// Returns the size of a request that writes `items`.
+pub(super) fn request_bytes(items: &[FileItem]) -> usize {
+    let values = items.iter().flat_map(|item| item.content.values());
+    let value_bytes: usize = values.map(|value| value.as_str().len()).sum();
+    value_bytes + items.iter().map(|item| item.key.len() + ENTRY_OVERHEAD_BYTES).sum::<usize>()
 }

@@ -15,8 +15,6 @@ use crate::cli::TimeToLive;
 use crate::client::{ProblemReply, RestCall, RestTarget};
 use crate::failure::CliError;
 
-pub(super) const PATH: &str = "/v1/batch/dry-run";
-
 /// The dry run of one item.
 struct ItemTrial<'a> {
     writer: &'a ItemWriter<'a>,
@@ -30,7 +28,7 @@ pub(super) fn try_item(writer: &ItemWriter<'_>, item: &FileItem) -> Result<ItemO
     if writer.is_redundant(item)? {
         return Ok(ItemOutcome::Skipped);
     }
-    let target = RestTarget::at(PATH)
+    let target = RestTarget::batch(true)
         .with_all(&writer.arguments.writing.parameters())
         .with_all(ttl.map(TimeToLive::parameter).as_slice());
     let trial = ItemTrial { writer, key: &item.key, target };

@@ -10,11 +10,11 @@ use tombolo_datatypes::JsonText;
 use tombolo_files::FileItem;
 
 use super::progress::LoadProgress;
-use super::retry::with_retries;
 use super::writer::WriteMode;
 use crate::client::{Address, CliClient, ProblemReply, RestCall, RestReply};
 use crate::commands::CommandContext;
 use crate::commands::item_row::ListedItem;
+use crate::commands::retry::with_retries;
 use crate::failure::CliError;
 use crate::output::brief;
 

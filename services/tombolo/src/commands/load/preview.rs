@@ -5,12 +5,12 @@
 use tombolo_files::{FileItem, ItemFile};
 
 use super::progress::LoadProgress;
-use super::retry::with_retries;
 use super::writer::ItemOutcome;
-use super::{check, dry_run, send};
+use super::{check, send};
 use crate::cli::{OutputFormat, Put};
 use crate::client::{RestCall, RestTarget};
 use crate::commands::item_row::{self, EXPIRES_AT, FLOOR};
+use crate::commands::retry::with_retries;
 use crate::commands::{CommandContext, tables};
 use crate::failure::CliError;
 use crate::output::{brief, plain, print_note};
@@ -52,7 +52,7 @@ pub(super) fn show(
 
 fn has_dry_runs(cx: &CommandContext<'_>, progress: &LoadProgress) -> Result<bool, CliError> {
     let probe = || {
-        let call = RestCall::new("POST", &cx.options.url, RestTarget::at(dry_run::PATH));
+        let call = RestCall::new("POST", &cx.options.url, RestTarget::batch(true));
         cx.client.send(call.read_only().json(r#"{"writes":[]}"#))
     };
     match with_retries(probe, |pause| progress.continues_after(pause)) {

@@ -10,17 +10,18 @@ use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 use tombolo_files::{FileItem, ItemContent};
 
-use super::pacing::{LoadPacer, request_bytes};
+use super::batch::request_bytes;
 use super::progress::LoadProgress;
-use super::retry::with_retries;
 use super::writer::{ItemOutcome, ItemWriter};
 use crate::cli::Put;
 use crate::client::{ProblemReply, RestCall, RestTarget};
+use crate::commands::pacer::RestPacer;
+use crate::commands::retry::with_retries;
 use crate::failure::CliError;
 
 pub(super) struct RevisionWriter<'a> {
     pub(super) single: &'a ItemWriter<'a>,
-    pub(super) pacer: &'a LoadPacer<'a>,
+    pub(super) pacer: &'a RestPacer<'a>,
     pub(super) progress: &'a LoadProgress,
 }
 

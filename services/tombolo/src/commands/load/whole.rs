@@ -20,10 +20,10 @@ pub(super) use self::sender::outcome_of;
 use self::sender::{LineBatch, LineSender};
 use super::JOBS;
 use super::existing::ExistingItems;
-use super::pacing::LoadPacer;
 use super::progress::LoadProgress;
 use crate::cli::{OutputFormat, Put};
 use crate::commands::CommandContext;
+use crate::commands::pacer::RestPacer;
 use crate::failure::CliError;
 use crate::output::{plain, print_note};
 
@@ -78,7 +78,7 @@ pub(super) fn run(
     let dry_run = arguments.loading.dry_run.then_some(&header.definition);
     let url = &cx.options.url;
     let existing = ExistingItems::new(cx, name, existing.as_ref(), &progress);
-    let pacer = LoadPacer::new(cx, arguments, source.bar());
+    let pacer = RestPacer::new(cx, arguments.loading.pacing(), source.bar());
     let sender = LineSender {
         client: &cx.client,
         url,

@@ -13,10 +13,10 @@ use crate::cli::Put;
 use crate::client::{Address, CliClient, ProblemReply, RestCall, RestTarget};
 use crate::commands::item_row::ListedItem;
 use crate::commands::load::existing::{ExistingItems, SkippedItem};
-use crate::commands::load::pacing::LoadPacer;
 use crate::commands::load::progress::LoadProgress;
-use crate::commands::load::retry::with_retries;
 use crate::commands::load::writer::ItemOutcome;
+use crate::commands::pacer::RestPacer;
+use crate::commands::retry::with_retries;
 use crate::failure::CliError;
 
 /// The lines of one request.
@@ -36,7 +36,7 @@ pub(super) struct LineSender<'a> {
     /// The table's definition, if the region must only check the lines.
     pub(super) dry_run: Option<&'a Value>,
     pub(super) existing: ExistingItems<'a>,
-    pub(super) pacer: LoadPacer<'a>,
+    pub(super) pacer: RestPacer<'a>,
     pub(super) progress: &'a LoadProgress,
 }
 

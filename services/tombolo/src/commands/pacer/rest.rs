@@ -1,43 +1,40 @@
-//! A load sends each request through its [`Pacer`], which learns the backlog from `GET /v1/backlog`.
+//! A bulk command on the REST API sends each request through its [`Pacer`], which learns the backlog from `GET /v1/backlog`.
 
 use indicatif::ProgressBar;
 use tombolo_bodies::backlog::{BacklogBody, BacklogEntryBody};
-use tombolo_files::FileItem;
 
-use crate::cli::{ClientArgs, Put};
+use super::Pacer;
+use crate::cli::{ClientArgs, PacingArgs};
 use crate::client::{CliClient, RestCall, RestTarget};
 use crate::commands::CommandContext;
-use crate::commands::pacer::Pacer;
 use crate::failure::CliError;
 
-/// The length of an entry without its table, key and value, rounded up.
-const ENTRY_OVERHEAD_BYTES: usize = 96;
-
-/// The pacer of a load, with its way to the region.
+/// A pacer with its way to the region.
 #[derive(Debug)]
-pub(super) struct LoadPacer<'a> {
+pub(in crate::commands) struct RestPacer<'a> {
     pacer: Pacer,
     client: &'a CliClient,
     options: &'a ClientArgs,
     bar: ProgressBar,
 }
 
-impl<'a> LoadPacer<'a> {
-    pub(super) fn new(cx: &'a CommandContext<'_>, arguments: &Put, bar: &ProgressBar) -> Self {
-        let pacer = Pacer::new(arguments.loading.pacing);
-        if arguments.loading.dry_run {
-            pacer.turn_off();
-        }
+impl<'a> RestPacer<'a> {
+    pub(in crate::commands) fn new(
+        cx: &'a CommandContext<'_>,
+        arguments: PacingArgs,
+        bar: &ProgressBar,
+    ) -> Self {
+        let pacer = Pacer::new(arguments);
         Self { pacer, client: &cx.client, options: cx.options, bar: bar.clone() }
     }
 
-    /// Returns true if `items` should take several requests.
-    pub(super) fn must_split(&self, items: &[FileItem]) -> bool {
-        items.len() > 1 && self.pacer.is_too_large(request_bytes(items))
+    /// Returns true if a request of `bytes` should be split.
+    pub(in crate::commands) fn is_too_large(&self, bytes: usize) -> bool {
+        self.pacer.is_too_large(bytes)
     }
 
     /// Calls `write` once there is room for `bytes`. It must compute its TTLs itself, because the wait takes time.
-    pub(super) fn send<T>(
+    pub(in crate::commands) fn send<T>(
         &self,
         bytes: usize,
         write: impl FnOnce() -> Result<T, CliError>,
@@ -62,11 +59,4 @@ impl<'a> LoadPacer<'a> {
         let BacklogBody { backlog } = self.client.send(call)?.read()?;
         Ok(backlog)
     }
-}
-
-/// Returns the size of a request that writes `items`.
-pub(super) fn request_bytes(items: &[FileItem]) -> usize {
-    let values = items.iter().flat_map(|item| item.content.values());
-    let value_bytes: usize = values.map(|value| value.as_str().len()).sum();
-    value_bytes + items.iter().map(|item| item.key.len() + ENTRY_OVERHEAD_BYTES).sum::<usize>()
 }

@@ -10,7 +10,7 @@ const WAIT_MAX: Duration = Duration::from_mins(1);
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Retries `write` while the region answers 429 or 503. `wait` sleeps between attempts and returns false if
-/// the load has stopped. Returns the last refusal in that case, or if the delays would exceed [`WAIT_MAX`].
+/// the command has stopped. Returns the last refusal in that case, or if the delays would exceed [`WAIT_MAX`].
 /// Delays for the token's rate do not count: a batch may need longer, and its turn will come.
 pub(super) fn with_retries<T>(
     mut write: impl FnMut() -> Result<T, CliError>,
