@@ -34,6 +34,7 @@ mod report;
 mod run;
 mod security;
 mod sets;
+mod sizes;
 mod spaces;
 mod strategies;
 mod trial;
@@ -97,6 +98,8 @@ benchmarks! {
     Write(write::Options),
     /// Speed, memory, disk and restarts of one region as the number of items grows.
     Growth(growth::Options),
+    /// Disk space and disk writes with random keys, an index, a backup and a very large state file.
+    Sizes(sizes::Options),
     /// Memory, disk and the cost of a write over half an hour, with three users, an outage and restarts.
     Endurance(endurance::Options),
     /// Ten million idempotency keys in bounded memory, and keyed writes compared with unkeyed ones.
