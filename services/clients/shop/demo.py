@@ -11,7 +11,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 
 BINARY = os.environ.get("TOMBOLO_BIN", "tombolo")
-BASE_PORTS = range(28000, 29000, 30)
+BASE_PORTS = range(28000, 29000, 40)
 
 
 @dataclass(frozen=True)
@@ -28,7 +28,7 @@ class Demo:
 
 @contextmanager
 def demo(*arguments: str, origins: Sequence[str] = ()) -> Iterator[Demo]:
-    """Runs a demo of up to three regions, which pages of `origins` may call. Prints its errors at the end."""
+    """Runs a demo of up to four regions, which pages of `origins` may call. Prints its errors at the end."""
     environment = os.environ | {"TOMBOLO__HTTP__CORS_ALLOW_ORIGINS": ",".join(origins)}
     with reserved_ports() as base_port, tempfile.TemporaryDirectory() as data, tempfile.TemporaryFile("a+") as log:
         command = [BINARY, "demo", "--base-port", str(base_port), "--data-dir", data, *arguments]
@@ -58,7 +58,7 @@ def reserved_ports() -> Iterator[int]:
         with ExitStack() as reservation:
             try:
                 reservation.enter_context(socket.create_server(("127.0.0.1", base)))
-                for offset in (1, 2, 3, 4, 11, 12, 13, 14, 21, 22, 23, 24):
+                for offset in (1, 2, 3, 4, 11, 12, 13, 14, 21, 22, 23, 24, 31, 32, 33, 34):
                     socket.create_server(("127.0.0.1", base + offset)).close()
             except OSError:
                 continue

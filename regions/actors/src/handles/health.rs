@@ -10,6 +10,7 @@ use tombolo_storage::{Exhausted, Lease};
 use crate::boot::actors::Actors;
 use crate::boot::start_record;
 use crate::error::{Impairment, RouteError, SubmitError};
+use crate::host::clock::instant;
 
 /// A follower takes requests for this long after it began its last successful poll.
 pub(crate) const POLL_AGE_MAX: Duration = Duration::from_millis(500);
@@ -22,6 +23,16 @@ impl<'a> Health<'a> {
     /// The lease, if the region's storage is a database.
     pub fn lease(self) -> Option<&'a Arc<Lease>> {
         self.0.replicas.health.lease.as_ref()
+    }
+
+    /// The time for which the leader has worked. It excludes the journal's syncs, which fill the rest at any steady load.
+    pub fn leader_time(self) -> Duration {
+        self.0.replicas.health.leader_time.total(instant())
+    }
+
+    /// The time for which the materializer has worked. It excludes the slices between layers, which can wait.
+    pub fn materializer_time(self) -> Duration {
+        self.0.replicas.health.materializer_time.total(instant())
     }
 
     /// The start time, in ms since 1970.

@@ -1,7 +1,9 @@
 //! A region's thread runs tasks and actors under the region's supervisor.
 
-use core::future::pending;
+use core::future::{pending, poll_fn};
+use core::pin::pin;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use actix::dev::ContextFut;
 use actix::dev::channel::channel;
@@ -11,7 +13,9 @@ use tokio::sync::mpsc;
 use tombolo_storage::{current_space, name_thread, set_current_space};
 
 use super::with_simulated;
+use crate::host::clock::instant;
 use crate::host::supervisor::{Supervisor, spawn_isolated};
+use crate::status::busy_time::BusyTime;
 
 /// The capacity of a mailbox unless its actor sets another. It equals actix's default.
 const MAILBOX_CAPACITY: usize = 16;
@@ -121,12 +125,35 @@ impl Thread {
         address
     }
 
+    /// Works like [`Self::essential_actor`], and records the time for which the actor runs.
+    pub(crate) fn timed_actor<A: Actor<Context = Context<A>>>(
+        &self,
+        part: &'static str,
+        busy_time: Arc<BusyTime>,
+        make: impl FnOnce(&mut Context<A>) -> A + Send + 'static,
+    ) -> Addr<A> {
+        let (address, task) = actor_task(make);
+        self.run_essential(part, move || timed(task(), busy_time));
+        address
+    }
+
     pub(crate) fn stop(&self) {
         // A simulated thread ends with its process.
         if let Jobs::Real(arbiter) = &self.jobs {
             arbiter.stop();
         }
     }
+}
+
+async fn timed(task: impl Future<Output = ()>, busy_time: Arc<BusyTime>) {
+    let mut task = pin!(task);
+    poll_fn(|cx| {
+        busy_time.begin(instant());
+        let polled = task.as_mut().poll(cx);
+        busy_time.end(instant());
+        polled
+    })
+    .await;
 }
 
 /// Returns an actor's address, and the function that creates its task.

@@ -55,11 +55,19 @@ impl LeaderJournal {
         &mut self,
         group: &CommitGroup,
     ) -> Result<Result<JournalPosition, Exhausted>, StorageError> {
+        let began = instant();
         self.health.begin_commit();
+        self.health.leader_time.end(began);
         let written = self.write(group);
+        let ended = instant();
+        self.health.leader_time.begin(ended);
         self.health.end_commit();
         match written {
-            Ok(end) => Ok(Ok(end)),
+            Ok(end) => {
+                self.last_sync = ended - began;
+                self.metrics.sync.observe(self.last_sync.as_secs_f64());
+                Ok(Ok(end))
+            }
             Err(error) => match error.exhausted() {
                 Some(exhausted) if self.disk_space.waits() => Ok(Err(exhausted)),
                 _ => Err(error),
@@ -68,11 +76,8 @@ impl LeaderJournal {
     }
 
     fn write(&mut self, group: &CommitGroup) -> Result<JournalPosition, StorageError> {
-        let began = instant();
         let stored_bytes = self.writer.append(&mut *self.store, group)?;
         self.store.sync()?;
-        self.last_sync = instant() - began;
-        self.metrics.sync.observe(self.last_sync.as_secs_f64());
         self.metrics.journal_bytes.inc_by(stored_bytes as u64);
         Ok(self.store.end())
     }

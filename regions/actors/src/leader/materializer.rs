@@ -13,6 +13,7 @@ use tombolo_storage::{MaterializedLayer, Materializer, RetiredLayer, SealedLayer
 use super::detection::Detection;
 use crate::host::clock::instant;
 use crate::host::lower_priority;
+use crate::status::busy_time::BusyTime;
 use crate::status::metrics::RegionMetrics;
 
 /// The time in which requests usually let go of a retired layer. Freeing it would stall their worker.
@@ -23,6 +24,7 @@ pub(crate) struct MaterializerActor {
     machine: Materializer,
     detection: Detection,
     metrics: Arc<RegionMetrics>,
+    busy_time: Arc<BusyTime>,
     /// Signals the close. It must be dropped after `machine`, which owns the database.
     closed: Option<oneshot::Sender<()>>,
 }
@@ -49,8 +51,25 @@ impl MaterializerActor {
         machine: Materializer,
         detection: Detection,
         metrics: Arc<RegionMetrics>,
+        busy_time: Arc<BusyTime>,
     ) -> Self {
-        Self { machine, detection, metrics, closed: None }
+        Self { machine, detection, metrics, busy_time, closed: None }
+    }
+
+    fn write_layer(&mut self, sealed: &SealedLayer) -> Result<MaterializedLayer, StorageError> {
+        self.detection.run();
+        let began = instant();
+        let written = self.machine.materialize(sealed)?;
+        self.metrics.materialize.observe((instant() - began).as_secs_f64());
+        Ok(written)
+    }
+
+    /// A slice takes only the time that layers leave, so it does not count as busy.
+    fn write_slice(&mut self) -> Result<MaterializedLayer, StorageError> {
+        self.busy_time.end(instant());
+        let written = self.machine.write_slice();
+        self.busy_time.begin(instant());
+        written
     }
 
     /// Looks for anomalies now, and whenever that is due again.
@@ -73,15 +92,9 @@ impl Handler<Materialize> for MaterializerActor {
     type Result = Result<MaterializedLayer, StorageError>;
 
     fn handle(&mut self, Materialize(sealed): Materialize, _: &mut Self::Context) -> Self::Result {
-        if sealed.is_some() {
-            self.detection.run();
-        }
-        let began = instant();
         let installed = match sealed {
-            Some(sealed) => self.machine.materialize(&sealed).inspect(|_| {
-                self.metrics.materialize.observe((instant() - began).as_secs_f64());
-            })?,
-            None => self.machine.write_slice()?,
+            Some(sealed) => self.write_layer(&sealed)?,
+            None => self.write_slice()?,
         };
         self.metrics.items_collected.inc_by(installed.collected);
         Ok(installed)

@@ -12,6 +12,7 @@ use tombolo_storage::{DiskSpace, Exhausted, Lease, View};
 
 use crate::error::Impairment;
 use crate::host::clock::{monotonic_ms, ms};
+use crate::status::busy_time::BusyTime;
 use crate::status::outage_limit::OutageLimit;
 use crate::status::refusals::Refusals;
 
@@ -31,6 +32,8 @@ pub(crate) struct RegionHealth {
     has_given_up_lead: AtomicBool,
     pub(crate) refusals: Refusals,
     pub(crate) outage_limit: OutageLimit,
+    pub(crate) leader_time: Arc<BusyTime>,
+    pub(crate) materializer_time: Arc<BusyTime>,
 }
 
 impl RegionHealth {
@@ -54,6 +57,8 @@ impl RegionHealth {
             has_given_up_lead: false.into(),
             refusals,
             outage_limit,
+            leader_time: Arc::default(),
+            materializer_time: Arc::default(),
         }
     }
 

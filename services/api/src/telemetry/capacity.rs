@@ -15,6 +15,7 @@ mod machine;
 mod refusals;
 mod region;
 mod resource;
+mod threads;
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -37,6 +38,7 @@ pub use self::machine::resident_bytes;
 pub(crate) use self::machine::{FILES_PER_SPACE, FileSystem, open_files};
 use self::refusals::RefusalHistory;
 pub use self::resource::{Fills, Resource};
+use self::threads::{ThreadHistory, ThreadTimes};
 use crate::telemetry::metrics::RequestMetrics;
 
 /// The time between two samples.
@@ -81,6 +83,7 @@ struct Samples {
     largest_items: LargestItems,
     refusals: RefusalHistory,
     absences: Absences,
+    threads: ThreadHistory,
 }
 
 impl Capacity {
@@ -92,6 +95,7 @@ impl Capacity {
             largest_items: LargestItems::new(),
             refusals: RefusalHistory::new(),
             absences: Absences::default(),
+            threads: ThreadHistory::default(),
         }))
     }
 
@@ -158,6 +162,7 @@ impl Capacity {
         }
         samples.refusals.push(now, requests.of_applications());
         samples.absences.update(region, now);
+        samples.threads.push(ThreadTimes::of(region));
     }
 
     pub(crate) fn report(
@@ -218,6 +223,7 @@ impl Capacity {
         resources.retain(|resource| reports_process || resource.name != machine::OPEN_FILES);
         resources.extend(self.samples().transaction_ids.filter(|_| reports_database));
         resources.extend(region::resources(region).chain(of_servers));
+        resources.extend(self.samples().threads.resources(ThreadTimes::of(region)));
         resources.extend(of_items.iter().map(|named| named.resource));
         resources.retain(|resource| resource.limit > 0);
         resources

@@ -23,8 +23,9 @@ ROOT = Path(os.environ["TOMBOLO_ROOT"])
 CLIENTS = ROOT / "services/clients"
 # These pages show excerpts of an application, which has its own tests.
 APPLICATIONS = {ROOT / "docs/build/tutorial.md": CLIENTS / "tracker", CLIENTS / "shop/README.md": CLIENTS / "shop"}
-# The examples for operators need more than a demo.
+# The examples for operators need more than a demo, except those on growth.
 PARTS = ("start", "concepts", "build", "use-with", "reference")
+GROWTH = ROOT / "docs/operating/grow.md"
 # These examples check behaviour that is too rare for the manual.
 TRANSCRIPTS = CLIENTS / "tests/manual/transcripts"
 TIMEOUT_S = 120
@@ -72,6 +73,12 @@ def steps(page):
         for step in f"\n{block}".replace("\\\n", " ").split("\n$ ")[1:]:
             command, _, shown = step.partition("\n")
             yield command, shown.rstrip()
+
+
+def demo_for(page):
+    """Returns a demo with the regions that the page starts, or else with the usual ones."""
+    regions = re.search(r"^tombolo demo (--regions) (\S+)$", page.read_text(), re.MULTILINE)
+    return demo("--wan", "none", *(regions.groups() if regions else ()))
 
 
 def on_ports_of(cluster, code):
@@ -162,11 +169,11 @@ class Examples(unittest.TestCase):
             self.assertEqual(result.returncode, 0, f"$ {command}\n{result.stdout}")
 
     def test_each_command_prints_what_the_page_shows(self):
-        shown = [ROOT / "README.md", *pages(), *sorted(TRANSCRIPTS.glob("*.md"))]
+        shown = [ROOT / "README.md", *pages(), GROWTH, *sorted(TRANSCRIPTS.glob("*.md"))]
         shown = [page for page in shown if blocks(page, "console")]
         self.assertTrue(shown)
         for page in shown:
-            with self.subTest(str(page)), demo("--wan", "none") as cluster, tempfile.TemporaryDirectory() as folder:
+            with self.subTest(str(page)), demo_for(page) as cluster, tempfile.TemporaryDirectory() as folder:
                 wait_until(has_elected, cluster)
                 for command, output in steps(page):
                     self.follow(command, output, cluster, folder)

@@ -47,6 +47,8 @@ const RESOURCES: &[(&str, Option<&str>)] = &[
     ("held_back_changes", Some("replication.held_back_bytes_max")),
     ("unconfirmed_writes", None),
     ("audit_queue", None),
+    ("leader_time", None),
+    ("materializer_time", None),
     ("editor_sockets", Some("http.connections_max")),
     ("editor_rooms", None),
     ("editor_memory", Some("region.memory_bytes_max")),
@@ -108,6 +110,27 @@ fn the_report_and_the_metrics_list_every_resource() {
         for name in cell.split('`').skip(1).step_by(2) {
             assert!(reported.iter().any(|(known, _)| *known == name), "the manual names {name}");
         }
+    }
+}
+
+#[test]
+fn the_times_of_the_leader_and_the_materializer_rise_with_writes() {
+    let cluster = start_alone(&|settings| settings.overlay.seal_bytes = 1 << 20);
+    let a = cluster.at("a");
+    a.define("notes", "register");
+    let names = ["leader_time", "materializer_time"];
+    let before = names.map(|name| used(a, name));
+    let write = |nth| json!({"table": "notes", "key": format!("{nth}"), "put": nth});
+    let mut batches = 0;
+    eventually("both threads have worked", || {
+        batches += 1;
+        let writes: Vec<_> = (0..1_000).map(|nth| write(batches * 1_000 + nth)).collect();
+        let status = a.call("POST", "/v1/batch", Some(&json!({"writes": writes}))).status;
+        assert!(matches!(status, 200 | 503), "{status}");
+        names.iter().zip(before).all(|(name, before)| used(a, name) > before + 1)
+    });
+    for name in names {
+        assert_eq!(resource(a, name)["limit"], 1_000);
     }
 }
 
