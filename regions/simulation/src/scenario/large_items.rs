@@ -23,7 +23,7 @@ pub(super) const ALL: &[Scenario] = &[
             Ready, Wait(1_500), Inject(F::PowerCut, 1), Ready, Inject(F::RegionCutOff, 0), Wait(SILENCE), Fill(2),
             Wait(1_000), Mend, Until(&[P::CaughtUp]),
             Expect(&[], &[P::PagedInFile, P::LargeItemLoaded, P::LargeItemEvicted, P::JoinedBeside]),
-            Expect(&[], &[P::TurnTaken, P::PreparedBeside]),
+            Expect(&[], &[P::TurnTaken, P::PreparedBeside, P::RunInLargeFile]),
         ],
     },
     Scenario {

@@ -35,7 +35,8 @@ fn recover_from_crash_at(call: u64, large_file_caches: u64) -> Result<usize, Fai
     Ok(runs)
 }
 
-fn assert_each_crash_loses_nothing(large_file_caches: u64) {
+/// Returns the numbers of runs that the crashes have left, in their order and without repetitions.
+fn recover_from_each_crash(large_file_caches: u64) -> Vec<usize> {
     let mut runs: Vec<usize> = (1..=CALLS)
         .map(|call| {
             let runs = recover_from_crash_at(call, large_file_caches);
@@ -43,16 +44,19 @@ fn assert_each_crash_loses_nothing(large_file_caches: u64) {
         })
         .collect();
     runs.dedup();
-    assert!(!runs.is_sorted(), "no run was merged: {runs:?}");
-    assert!(runs.contains(&2), "no runs have gathered: {runs:?}");
+    runs
 }
 
 #[test]
 fn a_crash_at_any_step_of_writing_or_merging_runs_loses_nothing() {
-    assert_each_crash_loses_nothing(u64::MAX);
+    let runs = recover_from_each_crash(u64::MAX);
+    assert!(!runs.is_sorted(), "no run was merged: {runs:?}");
+    assert!(runs.contains(&2), "no runs have gathered: {runs:?}");
 }
 
+/// A crash never leaves a layer's run without its merge, so the number of runs rises to its steady level and stays.
 #[test]
 fn a_crash_within_the_single_commit_of_a_large_file_loses_nothing() {
-    assert_each_crash_loses_nothing(0);
+    let runs = recover_from_each_crash(0);
+    assert!(runs.is_sorted() && runs.contains(&2), "{runs:?}");
 }
