@@ -2,7 +2,6 @@
 
 pub(crate) mod archive_hold;
 pub(crate) mod archive_status;
-pub(crate) mod busy_time;
 pub(crate) mod feed_status;
 pub(crate) mod health;
 pub(crate) mod loss_status;

@@ -13,9 +13,9 @@ use tokio::sync::mpsc;
 use tombolo_storage::{current_space, name_thread, set_current_space};
 
 use super::with_simulated;
+use crate::host::busy_time::BusyTime;
 use crate::host::clock::instant;
 use crate::host::supervisor::{Supervisor, spawn_isolated};
-use crate::status::busy_time::BusyTime;
 
 /// The capacity of a mailbox unless its actor sets another. It equals actix's default.
 const MAILBOX_CAPACITY: usize = 16;

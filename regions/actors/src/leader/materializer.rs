@@ -11,9 +11,9 @@ use tokio::time::sleep;
 use tombolo_storage::{MaterializedLayer, Materializer, RetiredLayer, SealedLayer, StorageError};
 
 use super::detection::Detection;
+use crate::host::busy_time::BusyTime;
 use crate::host::clock::instant;
 use crate::host::lower_priority;
-use crate::status::busy_time::BusyTime;
 use crate::status::metrics::RegionMetrics;
 
 /// The time in which requests usually let go of a retired layer. Freeing it would stall their worker.

@@ -11,8 +11,8 @@ use tombolo_storage::database::DatabaseError;
 use tombolo_storage::{DiskSpace, Exhausted, Lease, View};
 
 use crate::error::Impairment;
+use crate::host::busy_time::BusyTime;
 use crate::host::clock::{monotonic_ms, ms};
-use crate::status::busy_time::BusyTime;
 use crate::status::outage_limit::OutageLimit;
 use crate::status::refusals::Refusals;
 

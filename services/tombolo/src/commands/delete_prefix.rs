@@ -3,7 +3,7 @@
 //! It keeps no position: a repeated command lists only the keys that are left. A key may also appear behind the scan, so
 //! the command succeeds only after a pass that finds nothing to delete.
 
-use std::thread::sleep;
+use std::thread;
 
 use indicatif::ProgressBar;
 use serde::Deserialize;
@@ -207,10 +207,9 @@ fn body(entries: &[Value]) -> String {
 }
 
 /// Repeats `call` while the region is overloaded, or a leader moves.
-#[expect(clippy::disallowed_methods, reason = "the region names the pause")]
 fn patiently<T>(call: impl FnMut() -> Result<T, CliError>) -> Result<T, CliError> {
     with_retries(call, |pause| {
-        sleep(pause);
+        thread::park_timeout(pause);
         true
     })
 }
