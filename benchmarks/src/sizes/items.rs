@@ -13,6 +13,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
+use crate::cluster::retry;
 use crate::http::{self, KeepAliveConnection};
 
 const KEY_BYTES: usize = 32;
@@ -20,6 +21,7 @@ const BATCH_ITEMS_MAX: u64 = 1_000;
 const BATCH_BYTES_MAX: u64 = 1 << 20;
 const CONNECTIONS: usize = 4;
 const OVERLOAD_PAUSE: Duration = Duration::from_millis(50);
+const PAGE_TIMEOUT: Duration = Duration::from_mins(30);
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum KeyOrder {
@@ -141,7 +143,9 @@ impl ItemLoad {
             let mut next = Some(first.clone());
             let mut count = 0;
             while let Some(path) = next {
-                let page = http::call(self.server, "GET", &path, None).await?;
+                // The scans of long values wait for each other, and may get 503.
+                let read = async || http::call(self.server, "GET", &path, None).await;
+                let page = retry(OVERLOAD_PAUSE, PAGE_TIMEOUT, read).await?;
                 count += page["count"].as_u64().context("a page has no count")?;
                 next = page["next"].as_str().map(|cursor| format!("{first}&cursor={cursor}"));
             }
