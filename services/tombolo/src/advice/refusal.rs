@@ -28,7 +28,11 @@ pub(super) fn advice(
 fn on_outage(command: &CliCommand, problem: &ProblemBody) -> Option<String> {
     let is_write = is_one_write(command);
     let is_read = matches!(command, CliCommand::Get(_) | CliCommand::Scan(_));
+    let is_by_prefix = matches!(command, CliCommand::Delete(delete) if delete.prefix.is_some());
     Some(match Code::named(&problem.code) {
+        Code::WriteConcernUnmet | Code::ForwardUnanswered if is_by_prefix => {
+            format!("Repeat the command; it deletes the items that are left. {SEE_STATUS}")
+        }
         Code::HomeUnavailable if matches!(command, CliCommand::Failover(_)) => {
             format!("Retry. {SEE_STATUS}")
         }
