@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 
 use crate::queries::{all_pages, filter};
 use crate::support::{
-    CliRun, FeedConsumer, FeedEvents, HttpClient, HttpReply, LocalCluster, LocalRegion, column,
-    item,
+    CliRun, FeedConsumer, FeedEvents, HttpClient, HttpReply, LocalCluster, LocalRegion,
+    WAIT_TIMEOUT, column, item,
 };
 
 const FURTHEST: &str = r#"
@@ -44,7 +44,11 @@ pub(crate) fn define(region: &LocalRegion, source: &str, strategy: &Value) {
 }
 
 fn start(source: &str) -> LocalCluster {
-    let cluster = LocalCluster::start();
+    let mut cluster = LocalCluster::start();
+    // Functions run at a low priority, so a region may wait 25 s for one on a busy machine.
+    for region in cluster.processes() {
+        region.answer_timeout = WAIT_TIMEOUT;
+    }
     define(cluster.at("a"), source, &json!({"mode": "multi_leader"}));
     cluster
 }
