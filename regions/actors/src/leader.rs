@@ -8,6 +8,7 @@
 mod announcements;
 mod batches;
 mod commands;
+pub(crate) mod commit_signals;
 pub(crate) mod conflict_expiry;
 mod continuation;
 mod deliveries;

@@ -65,6 +65,8 @@ mod scale;
 mod scenario;
 mod scheduled_event;
 #[cfg(test)]
+mod shipping;
+#[cfg(test)]
 mod sliced_batches;
 #[cfg(test)]
 mod slow_links;

@@ -43,7 +43,8 @@ pub use disk::space::{DiskShortage, DiskSpace, SPACE_RETRY_INTERVAL};
 pub use error::{StorageError, with_causes};
 pub use keys::key_range::KeyRange;
 pub use log::{
-    ConsecutiveChanges, FeedRead, FeedReader, LogRead, LogReader, LogWriter, RetainedChange,
+    ConsecutiveChanges, FeedRead, FeedReader, LogCursor, LogRead, LogReader, LogWriter,
+    RetainedChange,
 };
 pub use materializer::{MaterializedLayer, Materializer, SealedLayer};
 pub use overlay::{

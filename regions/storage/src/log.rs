@@ -46,8 +46,9 @@ pub enum LogRead {
     Nothing,
 }
 
+/// The place in the journal at which a reader goes on with one stream.
 #[derive(Clone, Copy, Debug)]
-struct Cursor {
+pub struct LogCursor {
     /// The next change lies in this frame or a later one.
     position: JournalPosition,
     /// The stream position before that change.
@@ -58,7 +59,7 @@ struct Cursor {
 #[derive(Debug)]
 pub struct LogReader {
     journal: JournalReader,
-    cursors: BTreeMap<ReplicaId, Cursor>,
+    cursors: BTreeMap<ReplicaId, LogCursor>,
     /// The last frame read, cached because batches often end inside a frame.
     last: Option<StoredFrame>,
     on_unreadable: OnUnreadable,
@@ -73,9 +74,19 @@ impl LogReader {
     pub fn is_far_behind(&self, origin: ReplicaId) -> bool {
         const NEAR_BYTES: u64 = 4 << 20;
         let end = self.journal.end();
-        self.cursors.get(&origin).is_none_or(|Cursor { position, .. }| {
+        self.cursors.get(&origin).is_none_or(|LogCursor { position, .. }| {
             position.segment != end.segment || position.offset + NEAR_BYTES < end.offset
         })
+    }
+
+    /// Returns the place after the last changes that were read of `origin`.
+    pub fn cursor(&self, origin: ReplicaId) -> Option<LogCursor> {
+        self.cursors.get(&origin).copied()
+    }
+
+    /// Skips the changes of `origin` that another reader of this journal has read, up to its `cursor`.
+    pub fn resume_at(&mut self, origin: ReplicaId, cursor: LogCursor) {
+        self.cursors.insert(origin, cursor);
     }
 
     /// Reads the changes of `origin` after `after` and through `up_to` that fit in `bytes_max`. An oversized
@@ -153,7 +164,7 @@ impl LogReader {
     }
 
     /// Finds a cursor for reading `origin` after `after`, or returns `None` if that part was released.
-    fn locate(&self, origin: ReplicaId, after: u64) -> Result<Option<Cursor>, StorageError> {
+    fn locate(&self, origin: ReplicaId, after: u64) -> Result<Option<LogCursor>, StorageError> {
         let cached = self.cursors.get(&origin).filter(|cursor| cursor.at.seq <= after).copied();
         if cached.is_some_and(|cursor| cursor.at.seq == after) {
             return Ok(cached);
@@ -168,7 +179,7 @@ impl LogReader {
             let segment = &segments[middle];
             let at = decode_position(&segment.head).map_err(malformed)?.streams.get(&origin);
             if at.seq <= after {
-                found = Some(Cursor { position: segment.start, at });
+                found = Some(LogCursor { position: segment.start, at });
                 early = middle + 1;
             } else {
                 late = middle;

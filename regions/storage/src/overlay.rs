@@ -8,6 +8,7 @@
 
 mod announcements;
 mod changed_items;
+mod commit_group;
 mod indexing;
 mod load;
 mod lookups;
@@ -35,6 +36,7 @@ use tombolo_replication::tentative::CommittedWrites;
 use tombolo_replication::{Catalog, Exceptions, ItemKey, Key, TableId};
 
 pub use self::changed_items::ChangedItems;
+pub use self::commit_group::CommitGroup;
 use self::indexing::StaleHints;
 pub use self::load::{Load, LoadError, Loaded};
 use self::lookups::FoundItems;
@@ -63,53 +65,6 @@ use crate::layer::versions::Versions;
 use crate::materializer::SealedLayer;
 use crate::state::{StateCheckpoint, StateSource, Sweeps};
 use crate::{Fetch, KeyRange, OverlayOptions, Prefetched, StorageError, View};
-
-/// A closed group: a journal payload and the state to publish once it is durable.
-#[derive(Debug)]
-pub struct CommitGroup {
-    commit: u64,
-    /// The payload of the group's journal frame.
-    pub payload: Vec<u8>,
-    /// The number of changes in the group.
-    pub changes: usize,
-    /// The Redis keys that the group changes.
-    pub resized: Vec<ResizedKey>,
-    /// The number of writes that the group voids.
-    pub void_writes: u64,
-    /// The watched items that the group changes.
-    pub changed: ChangedItems,
-    /// Its writes, for the [listener](Overlay::report_transitions).
-    pub transitions: GroupTransitions,
-    before: Arc<RegionPosition>,
-    position: Arc<RegionPosition>,
-    catalog: Arc<Catalog>,
-    exceptions: Arc<Exceptions>,
-    layer: Arc<Layer>,
-    /// The items whose earlier versions in `layer` this group supersedes.
-    replaced: Vec<Arc<Versions>>,
-}
-
-impl CommitGroup {
-    /// Returns the region's position before this group, for the head of a segment that starts with it.
-    pub fn before(&self) -> &Arc<RegionPosition> {
-        &self.before
-    }
-
-    /// Returns the region's position after this group.
-    pub(crate) fn after(&self) -> &RegionPosition {
-        &self.position
-    }
-
-    /// Returns true if notes wait for the [detector](crate::Detector).
-    pub fn has_notes(&self) -> bool {
-        !self.layer.notes().is_empty()
-    }
-
-    /// Returns the catalog after this group.
-    pub fn catalog(&self) -> &Arc<Catalog> {
-        &self.catalog
-    }
-}
 
 /// The single writer of the in-memory layers above the state database.
 #[derive(Debug)]

@@ -5,9 +5,13 @@
 //! until another arrives. Other origins are relayed only on request, so changes never echo. The caller reads
 //! the journal.
 
+mod gathering;
+
 use std::collections::{BTreeMap, VecDeque};
 
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
+
+pub use self::gathering::gathering_ms;
 
 /// The flow control limits for one peer.
 #[derive(Clone, Copy, Debug)]

@@ -63,7 +63,7 @@ pub struct Replicas {
 
 impl Replicas {
     /// Runs the closure after each new view and acknowledgement, until it returns a value or `deadline`
-    /// passes.
+    /// passes. If it must wait, this region's changes leave for the peers at once.
     pub async fn until<T>(
         &self,
         deadline: Instant,
@@ -71,12 +71,16 @@ impl Replicas {
     ) -> Option<T> {
         let mut published = self.published.clone();
         let mut acknowledged = self.links.watch_acknowledged();
+        let mut is_waiting = false;
         let found = async {
             loop {
                 published.mark_seen();
                 acknowledged.mark_seen();
                 if let Some(found) = find(&self.views.load()) {
                     return Some(found);
+                }
+                if !core::mem::replace(&mut is_waiting, true) {
+                    self.links.hurry();
                 }
                 tokio::select! {
                     biased;

@@ -80,6 +80,8 @@ pub(crate) struct Link {
     /// The queue of forwarded requests, once the region is open.
     forwarder: OnceLock<Forwarder>,
     acknowledged: watch::Sender<u64>,
+    /// Signals when a request waits for the peer to receive this region's changes.
+    hurried: watch::Sender<()>,
     inbound_silences: watch::Sender<u64>,
     padded_connections: watch::Sender<u64>,
     forward_connections: watch::Sender<u64>,
@@ -175,6 +177,7 @@ impl Links {
             replication: OnceLock::new(),
             forwarder: OnceLock::new(),
             acknowledged: self.acknowledged.clone(),
+            hurried: watch::Sender::default(),
             inbound_silences: watch::Sender::new(0),
             padded_connections: watch::Sender::new(0),
             forward_connections: watch::Sender::new(0),

@@ -5,7 +5,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tombolo_causality::ReplicaId;
-use tombolo_storage::{LogRead, LogReader, StorageError, View};
+use tombolo_storage::{LogCursor, LogRead, LogReader, StorageError, View};
 
 use crate::host::reads::in_background;
 
@@ -37,6 +37,16 @@ impl SharedLog {
         }
         let log = self.clone();
         in_background(move || log.lock().read(origin, after, up_to, bytes_max)).await
+    }
+
+    /// Does [`LogReader::cursor`].
+    pub(crate) fn cursor(&self, origin: ReplicaId) -> Option<LogCursor> {
+        self.lock().cursor(origin)
+    }
+
+    /// Does [`LogReader::resume_at`].
+    pub(crate) fn resume_at(&self, origin: ReplicaId, cursor: LogCursor) {
+        self.lock().resume_at(origin, cursor);
     }
 
     fn lock(&self) -> MutexGuard<'_, LogReader> {

@@ -13,10 +13,11 @@ use tombolo_storage::journal::JournalReader;
 use crate::host::Thread;
 use crate::host::clock::ms;
 use crate::host::watch;
+use crate::leader::commit_signals::CommitWatch;
 use crate::peers::forwarding::ForwardClient;
 use crate::peers::links::{Forwarder, Link, Links, ReplicationHandle};
 use crate::replication::actor::ReplicationActor;
-use crate::replication::outbound::OutboundConnection;
+use crate::replication::outbound::{BatchPacker, OutboundConnection};
 use crate::status::health::RegionHealth;
 use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
@@ -36,6 +37,8 @@ pub(crate) struct LinkConnector {
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) observer_slot: ObserverSlot,
     pub(crate) published: watch::Receiver<u64>,
+    pub(crate) commits: CommitWatch,
+    pub(crate) packer: Arc<BatchPacker>,
     pub(crate) thread: Thread,
 }
 
@@ -70,13 +73,13 @@ impl LinkConnector {
             views: Arc::clone(&self.views),
             health: Arc::clone(&self.health),
             published: self.published.clone(),
+            commits: self.commits.clone(),
+            packer: Arc::clone(&self.packer),
             observer_slot: self.observer_slot.clone(),
             heartbeat: settings.heartbeat,
             identity_check: settings.identity_check,
             silence_max: settings.silence_max,
             dial_timeout: settings.dial_timeout,
-            batch_bytes: settings.batch_bytes,
-            compression_level: settings.compression_level,
         };
         let limits = shipper::Limits { window_bytes_max: settings.window_bytes_max };
         let breaker = CircuitBreaker::new(circuit_breaker::Limits {

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use actix::Addr;
 use arc_swap::ArcSwap;
 use tokio::sync::{Notify, mpsc};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_protocol::{BaseVector, Echo, Frame, MemberReply, Protocols, RefusalCode, TableReply};
 use tombolo_replication::intake::Input;
@@ -26,8 +26,7 @@ use self::intake_window::IntakeWindow;
 use crate::cluster::catalog_order::CatalogOrder;
 use crate::error::SubmitError;
 use crate::host::clock::{monotonic_ms, wall_us};
-use crate::host::pacer::FramePacer;
-use crate::host::watch;
+use crate::leader::commit_signals::CommitWatch;
 use crate::leader::intake::{IntakeActor, deliver_to_intake};
 use crate::peers::connection::{
     ConnectionError, FrameReader, FrameWriter, Silence, malformed, silence_changed, stall_max,
@@ -37,7 +36,7 @@ use crate::peers::quarantine_announcer::{self, QuarantineAnnouncer};
 use crate::status::transfer_status::TransferStatus;
 
 /// The accepting end of a replication connection.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub(crate) struct InboundConnection {
     pub(crate) link: Arc<Link>,
     /// The replica named in the peer's hello.
@@ -46,7 +45,7 @@ pub(crate) struct InboundConnection {
     pub(crate) protocol: u8,
     pub(crate) links: Arc<Links>,
     pub(crate) views: Arc<ArcSwap<View>>,
-    pub(crate) published: watch::Receiver<u64>,
+    pub(crate) commits: CommitWatch,
     pub(crate) intake: Addr<IntakeActor>,
     pub(crate) catalog_order: CatalogOrder,
     pub(crate) transfer: Arc<TransferStatus>,
@@ -79,7 +78,7 @@ async fn record_silences(link: &Link, connection: u64, mut silence: Silence) -> 
 impl InboundConnection {
     /// Serves a peer that has been welcomed, until the connection ends.
     pub(crate) async fn run(
-        mut self,
+        self,
         mut reader: FrameReader,
         mut writer: FrameWriter,
     ) -> ConnectionError {
@@ -95,15 +94,14 @@ impl InboundConnection {
             delay: RefCell::default(),
         };
         let silence = reader.watch_silence(self.silence_max);
-        let receiver = self.clone();
         let ended = tokio::select! {
             // Poll the sender first, so that a replaced connection accepts nothing more.
             biased;
             ended = self.send(&mut writer, &echo, outbox, silence.clone()) => ended,
-            ended = receiver.receive(reader, &echo) => ended,
+            ended = self.receive(reader, &echo) => ended,
             closed = link.closed() => closed,
             never = record_silences(&link, connection, silence.clone()) => match never {},
-            ended = receiver.disconnect_at_silences(silence) => ended,
+            ended = self.disconnect_at_silences(silence) => ended,
         };
         link.close_outbox(connection);
         if link.has_ended() {
@@ -296,7 +294,7 @@ impl InboundConnection {
     /// The answer to a heartbeat has the whole vector. The others omit the entries that both regions had then, so
     /// ended incarnations cost them nothing. They still name every change that the peer may lack.
     async fn send(
-        &mut self,
+        &self,
         writer: &mut FrameWriter,
         echo: &ReadProgress,
         mut outbox: mpsc::Receiver<Frame>,
@@ -307,7 +305,7 @@ impl InboundConnection {
         let mut announcer = QuarantineAnnouncer::default();
         let reads_progress = self.protocol >= Protocols::WITH_STREAMED_TRANSFER;
         let mut reported_progress = None;
-        let mut pacer = FramePacer::default();
+        let mut applied = self.commits.changes_of(peer);
         let mut keepalive = pin!(sleep(Duration::ZERO));
         let mut bytes_read = 0;
         let mut common = VersionVector::new();
@@ -343,8 +341,7 @@ impl InboundConnection {
                     }
                     None
                 }
-                // Pace even if nothing is sent: under load most groups are local.
-                changed = pacer.next_group(&mut self.published), if is_heard => {
+                changed = applied.changed(), if is_heard => {
                     if changed.is_err() {
                         return ConnectionError::Stopped;
                     }
@@ -363,7 +360,6 @@ impl InboundConnection {
             } else {
                 let view = self.views.load_full();
                 acknowledged.clone_from(view.vector());
-                pacer.record_send(Instant::now());
                 let sent_us = echo.sent_us.take();
                 let vector = if sent_us.is_some() {
                     common = echo.watermark.take();

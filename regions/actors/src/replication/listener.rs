@@ -21,6 +21,7 @@ use crate::cluster::tables::TableCalls;
 use crate::host::Thread;
 use crate::host::clock::monotonic_ms;
 use crate::host::watch;
+use crate::leader::commit_signals::CommitWatch;
 use crate::leader::intake::{GetStreamPosition, IntakeActor, deliver_to_intake};
 use crate::leader::{AwaitDurable, LeaderActor};
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, ITEM_BYTES_MAX};
@@ -44,6 +45,7 @@ pub(crate) struct OpenRegion {
     pub(crate) tables: TableCalls,
     pub(crate) members: MemberCalls,
     pub(crate) published: watch::Receiver<u64>,
+    pub(crate) commits: CommitWatch,
     pub(crate) local_data: LocalData,
 }
 
@@ -256,7 +258,7 @@ impl ReplicationListener {
             protocol,
             links: Arc::clone(&self.links),
             views: Arc::clone(&self.views),
-            published: open.published.clone(),
+            commits: open.commits.clone(),
             intake: open.intake.clone(),
             catalog_order: open.tables.catalog_order.clone(),
             transfer: open.local_data.transfer.clone(),

@@ -6,10 +6,10 @@
 mod page;
 mod selection;
 
+use core::time::Duration;
 use std::sync::Arc;
 
-use tokio::time::{Instant, timeout_at};
-use tombolo_actors::host::pacer::FramePacer;
+use tokio::time::{Instant, sleep_until, timeout_at};
 use tombolo_actors::{RequestError, RouteError};
 use tombolo_causality::{StartTags, TaggedVector, VersionVector};
 use tombolo_memory::{PoolPermit, UserId};
@@ -28,6 +28,9 @@ use crate::region::Region;
 
 /// The most reads of the journal with which a call looks for a first entry, beyond its wait.
 const FEED_READS_MAX: usize = 16;
+
+/// The least time between two such reads. A busy region commits far more often.
+const FEED_READ_INTERVAL: Duration = Duration::from_millis(1);
 
 /// The start of a stream. Its holder continues with [`Feed::read`](tombolo_actors::Feed::read).
 #[derive(Debug)]
@@ -195,7 +198,7 @@ async fn await_entries(
     let region = client.region;
     let mut reads = 1;
     let mut permit = None;
-    let mut pacer = FramePacer::default();
+    let mut next_read = Instant::now();
     while batch.changes.is_empty() {
         let is_late = Instant::now() >= deadline;
         // A busy region has new changes after every read, so a call waits once it has those of its start.
@@ -215,8 +218,10 @@ async fn await_entries(
         } else if is_late && reads >= FEED_READS_MAX {
             break;
         }
-        pacer.ready().await;
-        pacer.record_send(Instant::now());
+        if Instant::now() < next_read {
+            sleep_until(next_read).await;
+        }
+        next_read = Instant::now() + FEED_READ_INTERVAL;
         batch = read_batch(region, Since::After(batch.next.into()), filter, limit).await?;
         reads += 1;
     }

@@ -227,7 +227,10 @@ fn encode_welcome_frame(welcome: &Welcome) -> Result<Vec<u8>, EncodeError> {
 
 /// Begins a frame of this kind, with room for its header.
 fn begin(kind: u8) -> Vec<u8> {
-    let mut out = vec![0; FRAME_HEADER_BYTES];
+    /// Most acknowledgements, heartbeats and lone changes fit.
+    const USUAL_BYTES: usize = 512;
+    let mut out = Vec::with_capacity(USUAL_BYTES);
+    out.resize(FRAME_HEADER_BYTES, 0);
     out.extend_from_slice(&[VERSION, kind]);
     out
 }

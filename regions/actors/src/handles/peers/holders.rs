@@ -40,6 +40,7 @@ impl Peers<'_> {
         let concern = WriteConcern { regions_min, until_ms };
         let mut published = self.0.published.clone();
         let mut acknowledged = self.0.links.watch_acknowledged();
+        let mut is_hurried = false;
         loop {
             published.mark_seen();
             acknowledged.mark_seen();
@@ -52,6 +53,9 @@ impl Peers<'_> {
                 ConcernStatus::Wait { until_ms } => {
                     // Once the change is visible here, only acknowledgements matter.
                     let is_here = holders.contains(&self.0.name());
+                    if is_here && !core::mem::replace(&mut is_hurried, true) {
+                        self.0.links.hurry();
+                    }
                     let changed = tokio::select! {
                         biased;
                         changed = published.changed(), if !is_here => changed,

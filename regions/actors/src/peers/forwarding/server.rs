@@ -194,6 +194,8 @@ impl ForwardServer {
         answered: &mut mpsc::Receiver<QueuedReply>,
     ) -> ConnectionError {
         while let Some((answer, _permit, _unsent)) = answered.recv().await {
+            // The peer may wait for the changes that the answer names.
+            self.link.hurry();
             match writer.write(&Frame::Forwarded(answer)).await {
                 Ok(bytes) => self.link.traffic().bytes_sent += bytes,
                 Err(error) => return error,

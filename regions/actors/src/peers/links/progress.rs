@@ -8,6 +8,7 @@ use tombolo_replication::state_transfer::{PeerData, TransferProgress, has_cluste
 
 use super::{Link, Links};
 use crate::host::clock::monotonic_ms;
+use crate::host::watch;
 
 /// How far the peer and this region have followed each other.
 #[derive(Debug)]
@@ -56,9 +57,23 @@ impl Links {
         }
         has_cluster_data(&peers, applied)
     }
+
+    /// Does [`Link::hurry`] for all peers.
+    pub(crate) fn hurry(&self) {
+        self.peers.load().values().for_each(|link| link.hurry());
+    }
 }
 
 impl Link {
+    /// Ships the changes that have gathered for the peer at once, because a request waits for them.
+    pub(crate) fn hurry(&self) {
+        self.hurried.send_replace(());
+    }
+
+    pub(crate) fn watch_hurried(&self) -> watch::Receiver<()> {
+        self.hurried.subscribe()
+    }
+
     /// Records the peer's vector in a handshake, whichever region has dialled.
     pub(crate) fn record_handshake(&self, vector: &VersionVector) {
         self.progress().at_meeting.record_handshake(vector);

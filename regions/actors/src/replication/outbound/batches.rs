@@ -1,11 +1,27 @@
-//! The packer turns runs of changes into the frames of one connection.
+//! The packer reads runs of changes and turns them into frames, for all connections of a region.
+//!
+//! It keeps its newest batch of the region's own changes, so peers that are up to date share one read and one
+//! compression.
 //!
 //! Compression alone would leave about 12 bytes for each incarnation in every batch, because incarnations are random.
-//! So from protocol 5 on the connection states a base vector, and states it again whenever a stream has begun.
+//! So from protocol 5 on a batch is relative to a base vector, which is renewed whenever a stream has begun.
 
+#[cfg(test)]
+mod tests;
+
+use core::time::Duration;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use arc_swap::ArcSwap;
+use tokio::time::Instant;
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_protocol::{BaseVector, BatchFrame, EncodeError, Frame, Protocols};
-use tombolo_storage::ConsecutiveChanges;
+use tombolo_replication::shipper::BatchExtent;
+use tombolo_settings::Replication;
+use tombolo_storage::{ConsecutiveChanges, LogCursor, LogRead, View};
+
+use crate::peers::connection::ConnectionError;
+use crate::peers::shared_log::SharedLog;
 
 /// A shorter run is not worth its own Huffman table, which takes long to build and has dozens of bytes.
 const SHORT_RUN_BYTES: usize = 512;
@@ -13,95 +29,154 @@ const SHORT_RUN_BYTES: usize = 512;
 /// At this level zstd finds repetitions, and builds no Huffman table.
 const SHORT_RUN_LEVEL: i32 = -1;
 
-pub(super) struct BatchPacker {
+/// Connections that send within this time of each other were woken by the same event.
+const FRESH: Duration = Duration::from_millis(1);
+
+/// The changes of `origin` after `after` and through `up_to`, for a peer that speaks `protocol`.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct BatchRequest {
+    pub(super) origin: ReplicaId,
+    pub(super) after: u64,
+    pub(super) up_to: u64,
+    pub(super) protocol: u8,
+}
+
+#[derive(Debug)]
+pub(super) struct PackedBatch {
+    pub(super) frame: Frame,
+    /// The base that a connection must state before the frame.
+    pub(super) base: Option<Arc<BaseVector>>,
+    pub(super) extent: BatchExtent,
+}
+
+/// The newest batch of the region's own changes.
+#[derive(Clone, Debug)]
+struct SharedBatch {
+    batch: Arc<PackedBatch>,
+    after: u64,
+    /// The place in the journal at which the next batch begins.
+    cursor: Option<LogCursor>,
+    packed_at: Instant,
+}
+
+#[derive(Debug, Default)]
+struct PackerState {
+    base: Arc<BaseVector>,
+    shared: Option<SharedBatch>,
+}
+
+#[derive(Debug)]
+pub(crate) struct BatchPacker {
+    own: ReplicaId,
+    batch_bytes: usize,
     compression_level: i32,
-    /// The base that the peer has, or `None` if its protocol has no bases.
-    base: Option<BaseVector>,
+    state: Mutex<PackerState>,
+    /// Connections that are up to date read in turn, so the second finds the batch of the first.
+    turn: tokio::sync::Mutex<()>,
 }
 
 impl BatchPacker {
-    pub(super) fn new(protocol: u8, compression_level: i32) -> Self {
-        let base = (protocol >= Protocols::WITH_BASE_VECTORS).then(BaseVector::default);
-        Self { compression_level, base }
+    pub(crate) fn new(own: ReplicaId, settings: &Replication) -> Self {
+        Self {
+            own,
+            batch_bytes: settings.batch_bytes,
+            compression_level: settings.compression_level,
+            state: Mutex::default(),
+            turn: tokio::sync::Mutex::default(),
+        }
     }
 
-    /// Returns the frames that carry `run`, in order. `applied` is this region's vector.
-    pub(super) fn pack(
-        &mut self,
-        origin: ReplicaId,
+    /// Returns the last change of the shared batch, if that was packed just now.
+    pub(super) fn fresh_end(&self) -> Option<u64> {
+        let state = self.state();
+        let shared = state.shared.as_ref().filter(|shared| shared.packed_at.elapsed() < FRESH)?;
+        Some(shared.batch.extent.last)
+    }
+
+    /// Returns the first batch of the `wanted` changes, or `None` if the `log` lacks them.
+    pub(super) async fn load(
+        &self,
+        wanted: BatchRequest,
+        log: &SharedLog,
+        views: &ArcSwap<View>,
+    ) -> Result<Option<Arc<PackedBatch>>, ConnectionError> {
+        let BatchRequest { origin, after, up_to, .. } = wanted;
+        let _turn = if self.may_share(wanted) { Some(self.turn.lock().await) } else { None };
+        if let Some(SharedBatch { batch, cursor, .. }) = self.shared(wanted) {
+            if let Some(cursor) = cursor {
+                log.resume_at(origin, cursor);
+            }
+            return Ok(Some(batch));
+        }
+        let LogRead::Changes(run) = log.read(origin, after, up_to, self.batch_bytes).await? else {
+            return Ok(None);
+        };
+        let batch = Arc::new(self.pack(wanted, &run, views.load().vector())?);
+        self.share(wanted, &batch, log.cursor(origin));
+        Ok(Some(batch))
+    }
+
+    /// Returns true if the peer is up to date with the shared batch, and reads its format.
+    fn may_share(&self, wanted: BatchRequest) -> bool {
+        wanted.origin == self.own
+            && wanted.protocol >= Protocols::WITH_BASE_VECTORS
+            && self.state().shared.as_ref().is_none_or(|shared| shared.after <= wanted.after)
+    }
+
+    fn shared(&self, wanted: BatchRequest) -> Option<SharedBatch> {
+        let fits = |shared: &&SharedBatch| {
+            shared.after == wanted.after && shared.batch.extent.last <= wanted.up_to
+        };
+        self.may_share(wanted).then(|| self.state().shared.as_ref().filter(fits).cloned())?
+    }
+
+    /// Keeps `batch` if it reaches further than the shared one. An oversized change is not kept.
+    fn share(&self, wanted: BatchRequest, batch: &Arc<PackedBatch>, cursor: Option<LogCursor>) {
+        let BatchExtent { last, bytes } = batch.extent;
+        let shared = &mut self.state().shared;
+        if wanted.origin == self.own
+            && batch.base.is_some()
+            && bytes <= self.batch_bytes
+            && shared.as_ref().is_none_or(|shared| shared.batch.extent.last < last)
+        {
+            let batch = Arc::clone(batch);
+            let packed_at = Instant::now();
+            *shared = Some(SharedBatch { batch, after: wanted.after, cursor, packed_at });
+        }
+    }
+
+    /// Packs `run`. `applied` is this region's vector.
+    fn pack(
+        &self,
+        BatchRequest { origin, protocol, .. }: BatchRequest,
         run: &ConsecutiveChanges,
         applied: &VersionVector,
-    ) -> Result<Vec<Frame>, EncodeError> {
+    ) -> Result<PackedBatch, EncodeError> {
+        let extent = BatchExtent { last: run.last, bytes: run.bytes };
         let changes = run.changes.iter().map(Vec::as_slice);
         let is_short = run.bytes < SHORT_RUN_BYTES && self.compression_level == 1;
         let level = if is_short { SHORT_RUN_LEVEL } else { self.compression_level };
-        let Some(base) = &mut self.base else {
+        if protocol < Protocols::WITH_BASE_VECTORS {
             let batch = BatchFrame::pack(origin, run.hash_before, changes, level)?;
-            return Ok(vec![Frame::Batch(batch)]);
-        };
-        let mut frames = Vec::new();
-        if base.vector().len() != applied.len() {
-            *base = BaseVector::new(applied.clone())?;
-            frames.push(Frame::Base { vector: applied.clone() });
+            return Ok(PackedBatch { frame: Frame::Batch(batch), base: None, extent });
         }
-        let batch = BatchFrame::pack_relative(base, origin, run.hash_before, changes, level)?;
-        frames.push(Frame::RelativeBatch { base: base.id(), batch });
-        Ok(frames)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use tombolo_causality::{Incarnation, RegionId};
-    use tombolo_protocol::encode_frame;
-    use tombolo_replication::RunningHash;
-
-    use super::*;
-
-    fn replica(incarnation: u64) -> ReplicaId {
-        ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(incarnation))
+        let base = self.base(applied)?;
+        let batch = BatchFrame::pack_relative(&base, origin, run.hash_before, changes, level)?;
+        let frame = Frame::RelativeBatch { base: base.id(), batch };
+        Ok(PackedBatch { frame, base: Some(base), extent })
     }
 
-    /// Packs a run while the region has `streams` streams at `seq`.
-    fn pack(packer: &mut BatchPacker, streams: u64, seq: u64) -> Vec<Frame> {
-        let run = ConsecutiveChanges {
-            hash_before: RunningHash::default(),
-            changes: vec![],
-            bytes: 0,
-            last: 0,
-        };
-        let applied = (0..streams).map(|nth| (replica(nth), seq)).collect();
-        packer.pack(replica(0), &run, &applied).unwrap()
+    fn base(&self, applied: &VersionVector) -> Result<Arc<BaseVector>, EncodeError> {
+        let mut state = self.state();
+        if state.base.vector().len() != applied.len() {
+            // A peer never returns to an earlier base, so the shared batch goes with it.
+            *state =
+                PackerState { base: Arc::new(BaseVector::new(applied.clone())?), shared: None };
+        }
+        Ok(Arc::clone(&state.base))
     }
 
-    #[test]
-    fn a_base_is_stated_first_and_again_when_a_stream_has_begun() {
-        let mut packer = BatchPacker::new(5, 1);
-        let first = pack(&mut packer, 2, 1);
-        assert!(matches!(first[..], [Frame::Base { .. }, Frame::RelativeBatch { .. }]));
-        assert!(matches!(pack(&mut packer, 2, 9)[..], [Frame::RelativeBatch { .. }]));
-        let later = pack(&mut packer, 3, 9);
-        assert!(matches!(later[..], [Frame::Base { .. }, Frame::RelativeBatch { .. }]));
-    }
-
-    #[test]
-    fn only_a_short_run_at_the_fastest_level_goes_without_a_huffman_table() {
-        // Few letters, in an order that hardly repeats.
-        let letter = |nth: usize| b"abcdefghijklmnop"[nth * nth * nth % 1_009 % 16];
-        let shrinks = |bytes: usize, level| {
-            let changes = vec![(0..bytes).map(letter).collect()];
-            let run =
-                ConsecutiveChanges { hash_before: RunningHash::default(), changes, bytes, last: 1 };
-            let frames = BatchPacker::new(4, level).pack(replica(0), &run, &VersionVector::new());
-            encode_frame(&frames.unwrap()[0]).unwrap().len() < bytes
-        };
-        assert!(!shrinks(SHORT_RUN_BYTES - 1, 1));
-        assert!(shrinks(SHORT_RUN_BYTES, 1));
-        assert!(shrinks(SHORT_RUN_BYTES - 1, 2));
-    }
-
-    #[test]
-    fn a_peer_of_protocol_4_gets_whole_changes() {
-        assert!(matches!(pack(&mut BatchPacker::new(4, 1), 2, 1)[..], [Frame::Batch(_)]));
+    fn state(&self) -> MutexGuard<'_, PackerState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -57,8 +57,7 @@ impl OutboundConnection {
             let outdated = connection.writer.outdated();
             let silence = connection.reader.watch_silence(self.silence_max);
             let log = journal.log_for_peers();
-            let shipping =
-                pin!(self.clone().ship(connection, silence.clone(), limits, log, &report));
+            let shipping = pin!(self.ship(connection, silence.clone(), limits, log, &report));
             let current = CurrentConnection { shipping, outdated, silence };
             opened = self.successor(current, began_ms, &report).await;
         }

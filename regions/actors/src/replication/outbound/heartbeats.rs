@@ -1,5 +1,6 @@
 //! The heartbeat timer runs the schedule of one outbound connection.
 
+use core::mem::replace;
 use core::time::Duration;
 use std::sync::Arc;
 
@@ -17,6 +18,9 @@ pub(super) struct HeartbeatTimer {
     links: Arc<Links>,
     ticks: Interval,
     woken: watch::Receiver<CadenceState>,
+    /// Counts the region's commits. Each is activity, but wakes only an idle link.
+    published: watch::Receiver<u64>,
+    seen_commits: u64,
     /// The shortest silence that opens a breaker, or hides this process from the check for a duplicate.
     silence_ms_max: u64,
     /// The interval, while the link is idle.
@@ -30,6 +34,8 @@ impl HeartbeatTimer {
         Self {
             schedule: HeartbeatSchedule::new(monotonic_ms(), ms(outbound.heartbeat), rank),
             woken: links.cadence.subscribe(),
+            published: outbound.published.clone(),
+            seen_commits: 0,
             links,
             ticks: interval(outbound.heartbeat),
             silence_ms_max: ms(outbound.silence_max.min(outbound.identity_check / 2)),
@@ -43,8 +49,13 @@ impl HeartbeatTimer {
             biased;
             _ = self.ticks.tick() => {}
             Ok(()) = self.woken.changed(), if self.idle_ms.is_some() => {}
+            Ok(()) = self.published.changed(), if self.idle_ms.is_some() => {}
         }
         self.woken.mark_seen();
+        let commits = *self.published.borrow_and_update();
+        if replace(&mut self.seen_commits, commits) != commits {
+            self.schedule.record_activity(monotonic_ms());
+        }
         let cadence = &self.links.cadence;
         let silence_ms_max = self.silence_ms_max.min(cadence.silence_ms_max());
         let idle_ms = self.schedule.idle_interval_ms(monotonic_ms(), silence_ms_max);
