@@ -5,7 +5,8 @@
 //! transfer, keeps the session, and forwards what this region cannot answer. A result is the same whichever region
 //! produced it.
 //!
-//! Reads find their view in [`read`], and writes take the [`pipeline`]. Only [`data_types`] knows a data type.
+//! Each request makes one [`plan`]. Reads then find their view in [`read`], and writes take the [`pipeline`]. Only
+//! [`data_types`] knows a data type.
 
 mod access;
 mod answer;
@@ -24,6 +25,7 @@ mod home;
 mod local_documents;
 mod memory;
 mod pipeline;
+mod plan;
 mod read;
 mod reads;
 mod recall;
@@ -253,7 +255,8 @@ impl<'a> Client<'a> {
         if let Some(rendering) = Rendering::of(view.catalog(), table, &item, &state) {
             // A view would keep old state from being freed during the wait.
             drop(view);
-            self.region.resolvers().resolve(&mut item, &rendering, &self.account()).await?;
+            let account = self.account();
+            Box::pin(self.region.resolvers().resolve(&mut item, &rendering, &account)).await?;
         }
         Ok(Found { item, applied })
     }

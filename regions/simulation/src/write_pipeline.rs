@@ -1,5 +1,6 @@
 //! A write, a batch and a repeated settlement keep the same promises, also where worlds seldom look.
 
+use core::pin::pin;
 use core::time::Duration;
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use tombolo_region::{Client, ClientContext, ConfirmationScope, Region};
 use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
 use tombolo_replication::leader::{TableCommand, TableOperation};
 use tombolo_replication::read_router::Hop;
-use tombolo_replication::request::{ErrorCode, ItemWrite, Ttl, WriteOptions};
+use tombolo_replication::request::{ErrorCode, ItemWrite, Ttl, WriteOptions, Written};
 use tombolo_replication::{
     Acks, Key, LeaderFollower, MemberAddress, MemberCommand, Preset, Quorum, Reconfiguration,
     Strategy, TableName,
@@ -171,4 +172,41 @@ fn a_write_whose_table_loses_its_home_still_follows_its_session() {
     let alter = set_strategy(cluster.regions[2].clone(), Strategy::MultiLeader).map(|()| None);
     let errors = cluster.run_all([(1, write.boxed_local()), (2, alter.boxed_local())]);
     assert_eq!(errors[0], Some(ErrorCode::StaleReplica));
+}
+
+/// Begins a write in the first region, and goes on with it only after its table has got `strategy`.
+fn write_during_change(cluster: &Cluster, session: Session, strategy: Strategy) -> Written {
+    let region = cluster.regions[0].clone();
+    let task = async move {
+        let mut context = ClientContext::new(Hop::First, session);
+        let mut client = Client::new(&region, &mut context);
+        let mut options = WriteOptions::default();
+        options.guarantees.wait = Duration::from_secs(20);
+        let writes = entry(Operation::Put(1.into()));
+        let mut write = pin!(client.write(&writes, &options));
+        assert!((&mut write).now_or_never().is_none());
+        set_strategy(region.clone(), strategy).await;
+        write.await.unwrap()
+    };
+    cluster.run_all([(0, task)]).remove(0)
+}
+
+#[test]
+fn a_write_whose_table_gets_a_home_while_it_waits_for_its_session_goes_there() {
+    let mut cluster = Cluster::start(3, 1);
+    cluster.answer_forwarded_calls(1);
+    let mut session = Session::new();
+    session.record_write(put(&cluster, 2, 0).unwrap());
+    let home = cluster.regions[1].name();
+    let settings = LeaderFollower { home, acks: Acks::Async, failover_after_ms: None, group: None };
+    let written = write_during_change(&cluster, session, Strategy::LeaderFollower(settings));
+    assert_eq!(written.dot.unwrap().replica.region, home);
+}
+
+#[test]
+fn a_write_whose_table_gets_a_quorum_while_it_waits_for_the_leader_waits_for_that_quorum() {
+    let cluster = Cluster::start(3, 1);
+    let all = Strategy::Quorum(Quorum::preset(Preset::ReadHeavy, 3));
+    let written = write_during_change(&cluster, Session::new(), all);
+    assert_eq!(written.holders.map(|holders| holders.len()), Some(3));
 }

@@ -64,12 +64,23 @@ impl Sum for Work {
 impl Operation {
     /// Estimates its work on `state`. It leaves out the stored fields that a patch replaces.
     pub fn work(&self, data_type: DataType, fields: &Fields, state: Option<&ItemState>) -> Work {
+        let memory_bytes = || self.memory_bytes(data_type, fields, &ItemLimits::default());
+        self.work_by(&memory_bytes, data_type, state)
+    }
+
+    /// Works like [`Self::work`], for a caller that may know the result of [`Self::memory_bytes`].
+    pub fn work_by(
+        &self,
+        memory_bytes: &dyn Fn() -> usize,
+        data_type: DataType,
+        state: Option<&ItemState>,
+    ) -> Work {
         let removal = || state.map_or(Work::NONE, ItemState::removal_work);
         let splits_json = data_type.is_collection() && !data_type.is_redis();
         let of_json = |json: &JsonText| match json.as_str().len() {
             bytes if !splits_json => Work::of_bytes(bytes),
             bytes if bytes > SCANNED_BYTES => Work(bytes),
-            _ => Work::of_bytes(self.memory_bytes(data_type, fields, &ItemLimits::default())),
+            _ => Work::of_bytes(memory_bytes()),
         };
         let own = match self {
             Self::Put(value) | Self::Load(value) => of_json(value) + removal(),

@@ -112,10 +112,12 @@ impl<'a> Data<'a> {
         items: impl Iterator<Item = &'i ItemKey>,
         requests: impl Iterator<Item = RequestIdentity>,
     ) -> Prefetched {
-        if self.may_prefetch() {
-            self.0.views.load().prefetch_requests(requests.flat_map(|request| request.keys()));
+        if !self.may_prefetch() {
+            return Prefetched::default();
         }
-        self.prefetch_items(&mut items.map(|item| (&item.table, &item.key)))
+        let view = self.borrow_view();
+        view.prefetch_requests(requests.flat_map(|request| request.keys()));
+        view.prefetch(&mut items.map(|item| (&item.table, &item.key)))
     }
 
     /// Reads the stored rows of `items` on this thread, if that spares the leader's.

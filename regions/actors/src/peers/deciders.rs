@@ -197,6 +197,11 @@ impl KeyedAttempt<'_> {
         self.with(Deciders::choose).unwrap_or(Decider::Here)
     }
 
+    /// See [`Deciders::choose_here`].
+    pub fn choose_here(&self) -> bool {
+        self.with(Deciders::choose_here).unwrap_or(true)
+    }
+
     /// See [`Deciders::pass_on`]. The caller must [store](Self::store) the note before it sends the write.
     pub fn pass_on(&self, peer: RegionId) -> bool {
         self.with(|deciders, attempt, now_ms| deciders.pass_on(attempt, peer, now_ms)) == Some(true)

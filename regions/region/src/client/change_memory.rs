@@ -8,7 +8,7 @@ use tombolo_datatypes::Operation;
 use tombolo_memory::Purpose;
 use tombolo_replication::leader::ItemCommand;
 use tombolo_replication::request::Returns;
-use tombolo_storage::{Found, StorageError};
+use tombolo_storage::{Found, StorageError, View};
 
 use super::call::ClientCall;
 use super::pipeline::WriteMessage;
@@ -16,8 +16,6 @@ use crate::region::Region;
 
 /// A change that adds up to this much to its request needs no reservation. The leader's layers count it at once.
 const SMALL_CHANGE_BYTES: usize = 256 << 10;
-/// A request with more memory takes long to estimate.
-const LONG_REQUEST_BYTES: usize = 1 << 20;
 
 /// The way in which the leader builds the changes of a message.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -28,22 +26,25 @@ pub(super) enum Building {
     InSlices,
 }
 
+/// The estimated memory of a message's changes.
+#[derive(Clone, Copy, Default)]
+pub(super) struct ChangeSize {
+    pub(super) bytes: usize,
+    /// The part that the operations need, whatever their items hold.
+    pub(super) operation_bytes: usize,
+}
+
 impl ClientCall<'_> {
     /// Reserves what `message` needs beyond the memory of its request.
     pub(super) async fn reserve_change(
         &mut self,
         message: &impl WriteMessage,
     ) -> Result<(), RequestError> {
-        let request_bytes = self.context.request_memory().map_or(0, |request| request.bytes());
-        let building = message.building();
-        let bytes = if request_bytes > LONG_REQUEST_BYTES && self.writes_cells(message) {
-            let region = self.region.clone();
-            let items: Vec<_> = message.items().cloned().collect();
-            let estimate = move || estimate(&region, items.iter(), building);
-            Box::pin(run_blocking(self.context.request_memory(), estimate)).await??
-        } else {
-            estimate(self.region, message.items(), building)?
+        let bytes = match message.change_bytes() {
+            Some(bytes) => bytes,
+            None => Box::pin(self.estimate(message)).await?.bytes,
         };
+        let request_bytes = self.context.memory.request_bytes();
         self.context.memory.release_result();
         if bytes > request_bytes + SMALL_CHANGE_BYTES {
             let account = self.context.account(self.region.memory());
@@ -52,6 +53,18 @@ impl ClientCall<'_> {
             self.context.memory.hold_result(reservation);
         }
         Ok(())
+    }
+
+    async fn estimate(&self, message: &impl WriteMessage) -> Result<ChangeSize, RequestError> {
+        let building = message.building();
+        let view = self.region.data().view();
+        if !(self.context.memory.has_long_request() && self.writes_cells(message)) {
+            return Ok(estimate(self.region, &view, message.items(), building)?);
+        }
+        let region = self.region.clone();
+        let items: Vec<_> = message.items().cloned().collect();
+        let estimate = move || estimate(&region, &view, items.iter(), building);
+        Ok(run_blocking(self.context.request_memory(), estimate).await??)
     }
 
     fn writes_cells(&self, message: &impl WriteMessage) -> bool {
@@ -63,16 +76,17 @@ impl ClientCall<'_> {
 
 pub(super) fn estimate<'a>(
     region: &Region,
+    view: &View,
     items: impl Iterator<Item = &'a ItemCommand>,
     building: Building,
-) -> Result<usize, StorageError> {
-    let view = region.data().borrow_view();
-    let mut total = 0;
+) -> Result<ChangeSize, StorageError> {
+    let mut size = ChangeSize::default();
     for ItemCommand { item, operation, .. } in items {
         let shape = view.catalog().by_id(&item.table).map(|table| &table.shape);
         let Some(shape) = shape.filter(|shape| shape.data_type.is_collection()) else { continue };
         let limits = region.settings().item_limits();
         let mut bytes = operation.memory_bytes(shape.data_type, &shape.schema.fields, &limits);
+        size.operation_bytes += bytes;
         let replaces =
             matches!(operation, Operation::Put(_) | Operation::Load(_) | Operation::Delete);
         if replaces || building == Building::AtOnce(Returns::Value) {
@@ -83,7 +97,8 @@ pub(super) fn estimate<'a>(
                 None => 0,
             };
         }
-        total = if building == Building::InSlices { bytes.max(total) } else { total + bytes };
+        size.bytes =
+            if building == Building::InSlices { bytes.max(size.bytes) } else { size.bytes + bytes };
     }
-    Ok(total)
+    Ok(size)
 }

@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 use tombolo_actors::{Finished, Procedure, ProcedureScope, RequestError};
-use tombolo_causality::VersionVector;
 use tombolo_protocol::{ItemRequest, ItemResponse};
 use tombolo_replication::access::Scope;
 use tombolo_replication::idempotency::Sending;
@@ -19,7 +18,7 @@ use tombolo_storage::View;
 use super::call::{ClientCall, Routing, Served};
 use super::home::{HomeTable, survives_failover};
 use super::pipeline::{Confirmation, WriteMessage, WriteRoute};
-use super::{CheckedView, Client, ClientContext};
+use super::{CheckedView, Client};
 
 /// Commands on one table.
 #[derive(Clone, Copy)]
@@ -57,13 +56,6 @@ impl core::fmt::Debug for Commands<'_> {
     }
 }
 
-impl ClientContext {
-    /// Returns true if the changes `visible` have all that the session has written and read.
-    pub fn is_shown_by(&self, visible: &VersionVector) -> bool {
-        visible.descends(self.session.written()) && visible.descends(self.session.read())
-    }
-}
-
 impl Client<'_> {
     /// Returns a view at the table's read level. The caller adds what it reads to the session, and judges
     /// deadlines by [`Self::expiry_ms`].
@@ -74,10 +66,7 @@ impl Client<'_> {
         self.grants()?.check_some_key(Scope::Read, commands.table)?;
         let typed = || commands.to_request(Scope::Read, None);
         let mut call = self.call(Guarantees::default(), Some(&typed))?;
-        let served = match call.plain_view(commands.table) {
-            Some(view) => Served::Here(view),
-            None => call.read(Some(commands.table), None, None).await?,
-        };
+        let served = call.read(Some(commands.table), None, None).await?;
         self.served_view(served)
     }
 
@@ -161,13 +150,6 @@ impl Client<'_> {
 }
 
 impl ClientCall<'_> {
-    /// Returns the current view, if neither the table's level nor the session needs more.
-    fn plain_view(&self, table: &str) -> Option<Arc<View>> {
-        let view = self.region.data().view();
-        let level = view.catalog().by_name(table)?.shape.consistency;
-        (level == Consistency::Eventual && self.context.is_shown_by(view.vector())).then_some(view)
-    }
-
     async fn view_at_home(
         &mut self,
         table: &TableDefinition,
@@ -200,7 +182,6 @@ impl ClientCall<'_> {
                 return Err(RequestError::Unsupported("a quorum table takes no commands"));
             }
             if strategy.home().is_none()
-                && !self.context.is_shown_by(self.region.data().view().vector())
                 && let Some(reply) =
                     self.satisfy(self.freshness_of_write(Some(table), None)).await?
             {
@@ -226,6 +207,11 @@ impl<P: Procedure> WriteMessage for ProcedureMessage<'_, P> {
 
     fn tables(&self) -> PerItem<TableId> {
         [self.table.id].into()
+    }
+
+    fn change_bytes(&self) -> Option<usize> {
+        // A procedure reserves its own memory.
+        Some(0)
     }
 
     async fn submit(

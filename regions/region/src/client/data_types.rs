@@ -11,7 +11,7 @@ use core::cell::Cell;
 use futures_util::future::Either;
 use tokio::time::Instant;
 use tombolo_actors::{RequestError, WriteAnswer};
-use tombolo_datatypes::DataType;
+use tombolo_datatypes::{DataType, Operation};
 use tombolo_replication::leader::WriteCommand;
 use tombolo_replication::request::{EntryResult, ItemWrite, WriteOptions, WrittenItem};
 use tombolo_replication::{TableDefinition, TableId};
@@ -21,8 +21,25 @@ pub(super) use self::bounded_counter::{ClaimSteps, is_claim};
 use self::text::TextValues;
 use super::batch::PlacedWrite;
 use super::call::ClientCall;
+use super::plan::WritePlan;
 use super::{Client, ClientContext};
 use crate::region::Region;
+
+/// The steps that the data types of one change need.
+#[derive(Clone, Copy, Default)]
+pub(super) struct TypeNeeds {
+    /// True if it is a global claim, although its request does not ask for one.
+    pub(super) is_claim: bool,
+    has_text_edits: bool,
+}
+
+impl TypeNeeds {
+    /// Adds one of `count` operations.
+    pub(super) fn add(&mut self, table: &TableDefinition, operation: &Operation, count: usize) {
+        self.is_claim |= count == 1 && is_claim(table, operation);
+        self.has_text_edits |= table.shape.data_type == DataType::Text && text::is_edit(operation);
+    }
+}
 
 /// The steps that data types add to one change, and what they keep between them.
 #[derive(Default)]
@@ -32,24 +49,24 @@ pub(super) struct TypeSteps<'a> {
 }
 
 impl<'a> TypeSteps<'a> {
-    /// Adjusts `command` and the call's guarantees before the route is chosen.
+    /// Adjusts the command of `plan` and the call's guarantees before the route is chosen.
     pub(super) async fn prepare(
         call: &mut ClientCall<'_>,
-        command: &mut WriteCommand,
+        plan: &mut WritePlan,
     ) -> Result<(), RequestError> {
-        if bounded_counter::is_creation(call.region, command) {
-            Box::pin(call.claim_counter(command)).await?;
+        if plan.needs.is_claim {
+            Box::pin(call.claim_counter(&mut plan.command)).await?;
         }
         Ok(())
     }
 
-    /// Gives `command` the form in which the leader would get it, and has no other effect.
+    /// Gives the command of `plan` the form in which the leader would get it, and has no other effect.
     pub(super) async fn prepare_dry_run(
         call: &mut ClientCall<'_>,
-        command: &mut WriteCommand,
+        plan: &mut WritePlan,
     ) -> Result<(), RequestError> {
-        Self::prepare(call, command).await?;
-        for entry in &mut command.items {
+        Self::prepare(call, plan).await?;
+        for entry in &mut plan.command.items {
             if text::needs_engine(call.region, entry) {
                 Box::pin(call.convert_text(entry)).await?;
             }
@@ -62,8 +79,9 @@ impl<'a> TypeSteps<'a> {
         &mut self,
         call: &mut ClientCall<'_>,
         command: WriteCommand,
+        needs: TypeNeeds,
     ) -> impl Future<Output = Result<WriteAnswer, RequestError>> {
-        if command.items.iter().any(|entry| text::needs_engine(call.region, entry)) {
+        if needs.has_text_edits {
             Either::Left(Box::pin(call.submit_texts(command, &mut self.text_values)))
         } else {
             Either::Right(call.submit(command))
@@ -81,7 +99,7 @@ impl<'a> TypeSteps<'a> {
         if !bounded_counter::needs_transfer(&error) {
             return Err(error);
         }
-        Box::pin(call.borrow(call.command(writes, options)?, &mut self.borrower)).await
+        call.borrow(call.plan_write(writes, options)?.command, &mut self.borrower).await
     }
 
     /// Ends a write that is made, and gives `items` the values that the leader could not compute.

@@ -169,6 +169,11 @@ impl<'a> ClientCall<'a> {
         outcome
     }
 
+    /// Makes this region the decider of `attempt`. Returns false, and changes nothing, if a peer may be.
+    pub(super) fn choose_here(&self, attempt: &Attempt<'_>) -> bool {
+        self.context.earlier_attempt.is_none() && attempt.notes.choose_here()
+    }
+
     /// Returns the peer that decides `attempt`. Without one, this region is the decider from now on.
     pub(super) fn choose_peer(&self, attempt: &Attempt<'_>) -> Option<RegionId> {
         if self.context.earlier_attempt.is_some() {

@@ -16,6 +16,7 @@ use tombolo_replication::request::{Guarantees, ItemWrite, WriteOptions};
 
 use super::change_memory::{Building, estimate};
 use super::data_types::TypeSteps;
+use super::plan::WritePlan;
 use super::{Client, check_entry_count};
 use crate::region::Region;
 
@@ -63,9 +64,9 @@ impl Client<'_> {
         }
         let region = self.region;
         let mut call = self.call(guarantees, None)?;
-        let mut command = call.command(core::slice::from_ref(write), &WriteOptions::default())?;
-        TypeSteps::prepare_dry_run(&mut call, &mut command).await?;
-        let strategy = call.strategy(&command)?;
+        let mut plan = call.plan_write(core::slice::from_ref(write), &WriteOptions::default())?;
+        TypeSteps::prepare_dry_run(&mut call, &mut plan).await?;
+        let WritePlan { mut command, strategy, .. } = plan;
         call.check_level(strategy)?;
         // Any term makes the write a claim.
         command.claim = u32::from(call.guarantees.is_global && strategy.home().is_none());
@@ -75,8 +76,9 @@ impl Client<'_> {
             command.user = Some(UserTerms { is_dry_run: true, ..terms }.into());
         }
 
-        let bytes = estimate(region, command.items.iter(), Building::InSlices)?;
-        let memory = self.account().reserve(Purpose::Work, bytes).await?;
+        let size =
+            estimate(region, &region.data().view(), command.items.iter(), Building::InSlices)?;
+        let memory = self.account().reserve(Purpose::Work, size.bytes).await?;
         let state = read_item(&region.data().view(), &command.items[0].item).await?;
         let is_small = is_small(&write.operation, state.as_deref());
         let mut leader = spare_leader.take().unwrap_or_else(|| throwaway_leader(region));

@@ -11,6 +11,9 @@ use super::{Client, ClientContext};
 /// A forwarded request is held as the body, the operations and the message.
 const FORWARDED_COPIES: usize = 3;
 
+/// A request with more memory takes long to estimate.
+const LONG_REQUEST_BYTES: usize = 1 << 20;
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClientMemory {
     account: Option<Account>,
@@ -34,6 +37,14 @@ impl ClientMemory {
     /// Returns the size of both reservations.
     pub(super) fn bytes(&self) -> usize {
         self.request.iter().chain(&self.result).map(Meter::bytes).sum()
+    }
+
+    pub(super) fn request_bytes(&self) -> usize {
+        self.request.as_ref().map_or(0, Meter::bytes)
+    }
+
+    pub(super) fn has_long_request(&self) -> bool {
+        self.request_bytes() > LONG_REQUEST_BYTES
     }
 
     pub(super) fn release_result(&mut self) {

@@ -47,6 +47,11 @@ pub(super) trait WriteMessage {
         Building::InSlices
     }
 
+    /// Returns the memory of its changes, if that is known without an estimate of its items.
+    fn change_bytes(&self) -> Option<usize> {
+        None
+    }
+
     /// Returns the only item that the decision depends on. Without one, reads from other regions cover all items.
     fn only_item(&self) -> Option<&ItemKey> {
         None

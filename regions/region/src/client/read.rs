@@ -10,7 +10,6 @@ use tombolo_actors::{RequestError, SubmitError};
 use tombolo_causality::VersionVector;
 use tombolo_replication::leader::WriteRefusal;
 use tombolo_replication::read_level::ReadSource;
-use tombolo_replication::request::Guarantees;
 use tombolo_replication::{Consistency, ItemKey, Key, Quorum, Strategy, TableDefinition};
 use tombolo_storage::View;
 
@@ -29,13 +28,20 @@ impl ClientCall<'_> {
         key: Option<&Key>,
         version: Option<&VersionVector>,
     ) -> Result<Served<Arc<View>>, RequestError> {
-        let find = |view: &View| view.catalog().by_name(name?).cloned();
-        let view = self.region.data().view();
-        if self.is_plain(&view, name) && version.is_none() {
-            return Ok(Served::Here(view));
+        match version.is_none().then(|| self.plan_read(name)).flatten() {
+            Some(view) => Ok(Served::Here(view)),
+            None => Box::pin(self.await_view(name, key, version)).await,
         }
-        let mut table = find(&view);
-        drop(view);
+    }
+
+    async fn await_view(
+        &mut self,
+        name: Option<&str>,
+        key: Option<&Key>,
+        version: Option<&VersionVector>,
+    ) -> Result<Served<Arc<View>>, RequestError> {
+        let find = |view: &View| view.catalog().by_name(name?).cloned();
+        let mut table = find(&self.region.data().borrow_view());
         if name.is_some() && table.is_none() {
             if let Some(reply) = self.await_definitions(version).await? {
                 return Ok(Served::Elsewhere(reply));
@@ -46,7 +52,7 @@ impl ClientCall<'_> {
                 return Ok(Served::Here(view));
             }
         }
-        Box::pin(self.read_at_level(table.as_deref(), key, version)).await
+        self.read_at_level(table.as_deref(), key, version).await
     }
 
     /// Waits for the session's changes, which may define a table that this region lacks.
@@ -55,16 +61,6 @@ impl ClientCall<'_> {
         version: Option<&VersionVector>,
     ) -> Result<Option<PeerReply>, RequestError> {
         self.satisfy(self.freshness_of_read(None, version)).await
-    }
-
-    /// Returns true if `view` shows the session, and neither the request nor its table requires a guarantee.
-    fn is_plain(&self, view: &View, name: Option<&str>) -> bool {
-        let table_level = || Some(view.catalog().by_name(name?)?.shape.consistency);
-        let Guarantees { consistency, r, staleness_ms_max, .. } = self.guarantees;
-        if !self.context.is_shown_by(view.vector()) || r.is_some() || staleness_ms_max.is_some() {
-            return false;
-        }
-        consistency.or_else(table_level).unwrap_or_default() == Consistency::Eventual
     }
 
     /// Returns what a read of `table` demands of the answering region.

@@ -75,12 +75,22 @@ impl Client<'_> {
         &mut self,
         table: &Arc<TableDefinition>,
         scope: Scope,
-        mut has_left: impl FnMut() -> bool,
+        has_left: impl FnMut() -> bool,
         attempt: impl AsyncFn(&mut ClientContext) -> Result<T, RequestError>,
     ) -> Result<T, RequestError> {
         if !self.region.cluster().homes().fails_over(table) {
             return attempt(self.context).await;
         }
+        Box::pin(self.repeat_until_answered(table, scope, has_left, attempt)).await
+    }
+
+    async fn repeat_until_answered<T>(
+        &mut self,
+        table: &Arc<TableDefinition>,
+        scope: Scope,
+        mut has_left: impl FnMut() -> bool,
+        attempt: impl AsyncFn(&mut ClientContext) -> Result<T, RequestError>,
+    ) -> Result<T, RequestError> {
         let mut attempts = Attempts::new(self.region, Arc::clone(table), scope);
         let result = loop {
             attempts.begin(self.context);
@@ -94,7 +104,7 @@ impl Client<'_> {
                 },
                 error = attempts.deposal(), if attempts.may_abandon() => error,
             };
-            if !Box::pin(attempts.pause(&error, &mut has_left)).await {
+            if !attempts.pause(&error, &mut has_left).await {
                 break Err(attempts.give_up(error));
             }
             if let Some(session) = session {

@@ -64,7 +64,7 @@ impl ClientCall<'_> {
             let deadline =
                 *deadline.get_or_insert_with(|| Instant::now() + self.guarantees.timeout);
             // Checks must fit one change, as writes must.
-            self.strategy(&self.command(checks, options)?)?;
+            self.plan_write(checks, options)?;
             match self.write_entries(checks, options, Slicing::Never, deadline).await? {
                 Routing::Here(results) => break results,
                 Routing::Rerouted if Instant::now() < deadline => sleep(RETRY).await,

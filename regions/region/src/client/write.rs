@@ -1,6 +1,6 @@
 //! A write turns a client's operations into one change: a `PUT` has one operation, and a transaction has several.
 //!
-//! It waits for the session, looks its tables up, and sends one [`WriteCommand`] through the
+//! It makes its [plan](super::plan), and sends one [`WriteCommand`] through the
 //! [pipeline](super::pipeline). Only a [global claim](super::claim) takes another way.
 
 use tombolo_actors::host::reads::read_head;
@@ -9,19 +9,19 @@ use tombolo_causality::RegionId;
 use tombolo_replication::idempotency::RecordedBody;
 use tombolo_replication::leader::{ItemCommand, PerItem, WriteCommand, WriteRefusal};
 use tombolo_replication::request::{ItemWrite, WriteOptions, Written};
-use tombolo_replication::{Change, ItemKey, Strategy, TableId};
+use tombolo_replication::{Change, ItemKey, TableId};
 
 use super::call::{ClientCall, ConfirmedWrite, Routing, Served};
 use super::change_memory::Building;
 use super::data_types::TypeSteps;
-use super::find_table;
 use super::folds::resolve_written;
 use super::home::HomeTable;
 use super::pipeline::{Confirmation, WriteMessage, WriteRoute};
+use super::plan::WritePlan;
 
 /// The message of one change.
 struct ChangeMessage<'s, 'a> {
-    command: WriteCommand,
+    plan: WritePlan,
     steps: &'s mut TypeSteps<'a>,
     /// The regions that have confirmed the change.
     holders: Option<Vec<RegionId>>,
@@ -31,22 +31,23 @@ impl WriteMessage for ChangeMessage<'_, '_> {
     type Answer = WriteAnswer;
 
     fn tables(&self) -> PerItem<TableId> {
-        let mut ids: PerItem<_> = self.command.tables().collect();
-        ids.sort_unstable();
-        ids.dedup();
-        ids
+        self.plan.tables.clone()
     }
 
     fn items(&self) -> impl Iterator<Item = &ItemCommand> {
-        self.command.items.iter()
+        self.plan.command.items.iter()
     }
 
     fn building(&self) -> Building {
-        Building::AtOnce(self.command.returns)
+        Building::AtOnce(self.plan.command.returns)
+    }
+
+    fn change_bytes(&self) -> Option<usize> {
+        self.plan.change_bytes
     }
 
     fn only_item(&self) -> Option<&ItemKey> {
-        self.command.only_item().map(|only| &only.item)
+        self.plan.command.only_item().map(|only| &only.item)
     }
 
     async fn submit(
@@ -55,15 +56,15 @@ impl WriteMessage for ChangeMessage<'_, '_> {
         home_tables: &[HomeTable],
     ) -> Result<WriteAnswer, RequestError> {
         if call.is_user() {
-            self.command.user =
-                Some(Box::pin(call.terms_of_items(&self.command.items)).await?.into());
+            self.plan.command.user =
+                Some(Box::pin(call.terms_of_items(&self.plan.command.items)).await?.into());
         }
         // The tables of one change share their reign.
-        let command = call.for_leader(&mut self.command, home_tables.first());
+        let command = call.for_leader(&mut self.plan.command, home_tables.first());
         #[cfg(feature = "planted-bugs")]
         let command =
             tombolo_actors::planted::alter_conditions(command, &call.region.data().view());
-        self.steps.submit(call, command).await
+        self.steps.submit(call, command, self.plan.needs).await
     }
 
     async fn confirm(
@@ -72,7 +73,7 @@ impl WriteMessage for ChangeMessage<'_, '_> {
         route: WriteRoute<'_>,
         answer: &WriteAnswer,
     ) -> Result<Confirmation, RequestError> {
-        self.holders = call.confirm_write(route, answer, self.command.request).await?;
+        self.holders = call.confirm_write(route, answer, self.plan.command.request).await?;
         Ok(Confirmation::Stands)
     }
 }
@@ -89,78 +90,49 @@ impl<'a> ClientCall<'a> {
             return Err(refused(WriteRefusal::ItemCount { count }));
         }
         let mut steps = TypeSteps::default();
-        let mut written = loop {
-            if let Some(reply) = self.await_session_for_writes(writes).await? {
-                return Ok(Served::Elsewhere(reply));
-            }
-            if count > 1 && options.identity.is_some() {
-                Box::pin(self.require_records()).await?;
-            }
-            match self.send_change(writes, options, &mut steps).await? {
-                Routing::Here(confirmed) => break self.written(confirmed, options.returns).await?,
-                Routing::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
-                Routing::Rerouted => {}
+        let confirmed = loop {
+            let plan = match self.plan_write_at_once(writes, options) {
+                Some(plan) => plan,
+                None => match Box::pin(self.plan_write_in_order(writes, options)).await? {
+                    Served::Here(plan) => plan,
+                    Served::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
+                },
+            };
+            match self.send_change(ChangeMessage { plan, steps: &mut steps, holders: None }).await {
+                Ok(Routing::Here(confirmed)) => break confirmed,
+                Ok(Routing::Elsewhere(reply)) => return Ok(Served::Elsewhere(reply)),
+                Ok(Routing::Rerouted) => {}
+                Err(error) => Box::pin(steps.recover(self, error, writes, options)).await?,
             }
         };
-        steps.finish(self.region, self.context, written.items.iter_mut()).await;
-        resolve_written(self.region, self.context, written.items.iter_mut()).await;
+        let mut written = self.written(confirmed, options.returns).await?;
+        if written.items.iter().any(|written| written.item.value.is_some()) {
+            steps.finish(self.region, self.context, written.items.iter_mut()).await;
+            resolve_written(self.region, self.context, written.items.iter_mut()).await;
+        }
         Ok(Served::Here(written))
     }
 
-    /// Sends `writes` by their tables' present strategy, and again after each refusal that a data type can mend.
+    /// Sends `change` by the strategy of its plan.
     async fn send_change(
         &mut self,
-        writes: &[ItemWrite],
-        options: &WriteOptions,
-        steps: &mut TypeSteps<'a>,
+        mut change: ChangeMessage<'_, 'a>,
     ) -> Result<Routing<ConfirmedWrite>, RequestError> {
-        loop {
-            let command = self.command(writes, options)?;
-            let mut change = ChangeMessage { command, steps, holders: None };
-            TypeSteps::prepare(self, &mut change.command).await?;
-            let strategy = self.strategy(&change.command)?;
-            let sent = if self.guarantees.is_global && strategy.home().is_none() {
-                self.check_level(strategy)?;
-                self.reserve_change(&change).await?;
-                Box::pin(self.claim(change.command)).await
-            } else {
-                let sent = self.send(strategy, &mut change).await;
-                let holders = change.holders;
-                sent.map(|routing| routing.map(|answer| ConfirmedWrite { answer, holders }))
-            };
-            match sent {
-                Ok(routing) => return Ok(routing),
-                Err(error) => steps.recover(self, error, writes, options).await?,
-            }
+        TypeSteps::prepare(self, &mut change.plan).await?;
+        let strategy = change.plan.strategy;
+        if self.guarantees.is_global && strategy.home().is_none() {
+            self.check_level(strategy)?;
+            Box::pin(self.reserve_change(&change)).await?;
+            return Box::pin(self.claim(change.plan.command)).await;
         }
+        let routing = self.send(strategy, &mut change).await?;
+        Ok(routing.map(|answer| ConfirmedWrite { answer, holders: change.holders }))
     }
 
     /// Waits until every member reads the idempotency record of several items.
     pub(super) async fn require_records(&self) -> Result<(), RequestError> {
         let catalog_order = self.region.cluster().catalog_order();
         Ok(catalog_order.require(RecordedBody::EXTENDED_PROTOCOL_MIN).await?)
-    }
-
-    /// Looks up the tables of `writes`, and builds their command.
-    pub(super) fn command(
-        &self,
-        writes: &[ItemWrite],
-        options: &WriteOptions,
-    ) -> Result<WriteCommand, RequestError> {
-        let view = self.region.data().borrow_view();
-        let mut command = empty_command(options);
-        for (index, write) in writes.iter().enumerate() {
-            let table = find_table(&view, &write.table);
-            let table = table.map_err(|error| error.among(index, writes.len()))?;
-            command.items.push(item_command(table.id, write));
-        }
-        Ok(command)
-    }
-
-    /// Returns the strategy of the command's tables. Refuses items that one change cannot write together.
-    pub(super) fn strategy(&self, command: &WriteCommand) -> Result<Strategy, RequestError> {
-        let view = self.region.data().borrow_view();
-        Ok(command.governing_table(view.catalog()).map_err(refused)?.shape.strategy)
     }
 
     /// Returns `command` as the leader gets it. A home adds its commit point, and copies the items because it may
@@ -195,23 +167,28 @@ impl<'a> ClientCall<'a> {
                     answer.record_in(&mut self.context.session);
                     Ok(answer)
                 }
-                Err(SubmitError::Refused(refusal)) => {
-                    if let WriteRefusal::UpgradeNeeded { protocol_min } = refusal.cause() {
-                        let regions = self.region.cluster().catalog_order().lacking(*protocol_min);
-                        return Err(TableError::UpgradeNeeded { regions }.into());
-                    }
-                    // A refusal reveals the items' states, so it counts as a read.
-                    let view = self.region.data().view();
-                    for item in &items {
-                        if let Some(head) = Box::pin(read_head(&view, item)).await? {
-                            self.context.session.record_read(&head.context);
-                        }
-                    }
-                    Err(refused(refusal))
-                }
-                Err(error) => Err(error.into()),
+                Err(error) => Err(Box::pin(self.refusal(error, &items)).await),
             }
         }
+    }
+
+    /// Converts the leader's `error` for a write of `items`.
+    async fn refusal(&mut self, error: SubmitError, items: &[ItemKey]) -> RequestError {
+        let SubmitError::Refused(refusal) = error else { return error.into() };
+        if let WriteRefusal::UpgradeNeeded { protocol_min } = refusal.cause() {
+            let regions = self.region.cluster().catalog_order().lacking(*protocol_min);
+            return TableError::UpgradeNeeded { regions }.into();
+        }
+        // A refusal reveals the items' states, so it counts as a read.
+        let view = self.region.data().view();
+        for item in items {
+            match read_head(&view, item).await {
+                Ok(Some(head)) => self.context.session.record_read(&head.context),
+                Ok(None) => {}
+                Err(error) => return error.into(),
+            }
+        }
+        refused(refusal)
     }
 }
 
@@ -228,7 +205,7 @@ pub(super) fn item_command(table: TableId, write: &ItemWrite) -> ItemCommand {
 }
 
 /// Converts a refusal, with the place of its entry.
-fn refused(refusal: WriteRefusal) -> RequestError {
+pub(super) fn refused(refusal: WriteRefusal) -> RequestError {
     match refusal {
         WriteRefusal::AtEntry { index, refusal } => refused(*refusal).at_entry(index),
         refusal => SubmitError::Refused(refusal).into(),

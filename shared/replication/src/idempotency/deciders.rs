@@ -6,6 +6,7 @@
 //!
 //! A note ends when no attempt can have been applied, when the key's life ends, or at [`Deciders::NOTES_MAX`].
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use tombolo_causality::RegionId;
@@ -153,6 +154,20 @@ impl Deciders {
             self.note(attempt, peer, now_ms);
             return Decider::Peer(peer);
         }
+        self.start_deciding(attempt);
+        Decider::Here
+    }
+
+    /// Works like [`Self::choose`] and returns true if this region decides. Otherwise it changes nothing.
+    pub fn choose_here(&mut self, attempt: &mut Attempt, now_ms: u64) -> bool {
+        let is_here = self.peer(attempt, now_ms).is_none();
+        if is_here {
+            self.start_deciding(attempt);
+        }
+        is_here
+    }
+
+    fn start_deciding(&mut self, attempt: &mut Attempt) {
         if !core::mem::replace(&mut attempt.is_deciding, true) {
             for key in &attempt.keys {
                 let running = self.running.entry(*key).or_default();
@@ -160,7 +175,6 @@ impl Deciders {
                 running.deciding += 1;
             }
         }
-        Decider::Here
     }
 
     /// Notes `peer` for an attempt that has chosen this region, and has then found no record in the ledger.
@@ -210,12 +224,14 @@ impl Deciders {
     }
 
     /// Ends an attempt that has its answer.
-    pub fn end(&mut self, mut attempt: Attempt) {
-        self.stop_deciding(&mut attempt);
-        for key in &attempt.keys {
-            match self.running.get_mut(key) {
-                Some(running) if running.attempts > 1 => running.attempts -= 1,
-                _ => drop(self.running.remove(key)),
+    pub fn end(&mut self, attempt: Attempt) {
+        for key in attempt.keys {
+            let Entry::Occupied(mut running) = self.running.entry(key) else { continue };
+            if running.get().attempts > 1 {
+                running.get_mut().attempts -= 1;
+                running.get_mut().deciding -= u32::from(attempt.is_deciding);
+            } else {
+                running.remove();
             }
         }
     }

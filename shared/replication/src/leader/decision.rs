@@ -62,6 +62,8 @@ pub struct WriteCommand {
     pub members_epoch: Option<u64>,
     /// The bounds on its writes, if a user makes them.
     pub user: Option<Arc<UserTerms>>,
+    /// The [memory](Operation::memory_bytes) of its only operation, if the sender has estimated it.
+    pub operation_bytes: Option<usize>,
 }
 
 impl WriteCommand {

@@ -55,9 +55,22 @@ impl Leader {
         operation: &Operation,
         state: Option<&ItemState>,
     ) -> Work {
+        self.estimated_work(table, operation, None, state)
+    }
+
+    fn estimated_work(
+        &self,
+        table: &TableId,
+        operation: &Operation,
+        operation_bytes: Option<usize>,
+        state: Option<&ItemState>,
+    ) -> Work {
         let Some(table) = self.catalog().by_id(table) else { return Work::ITEM };
         let shape = &table.shape;
-        let work = operation.work(shape.data_type, &shape.schema.fields, state);
+        let work = match operation_bytes {
+            Some(bytes) => operation.work_by(&|| bytes, shape.data_type, state),
+            None => operation.work(shape.data_type, &shape.schema.fields, state),
+        };
         let (Operation::Patch(_), Some(state)) = (operation, state) else { return work };
         let removal = state.removal_work();
         let small = TurnLimits::DEFAULT.small;
@@ -73,7 +86,8 @@ impl Leader {
         state: Option<&ItemState>,
         command: &WriteCommand,
     ) -> Work {
-        let mut work = self.operation_work(&entry.item.table, &entry.operation, state);
+        let bytes = command.operation_bytes;
+        let mut work = self.estimated_work(&entry.item.table, &entry.operation, bytes, state);
         if command.user.is_some()
             && let Some(table) = self.catalog().by_id(&entry.item.table)
             && let Some(judgement) = Judgement::of(command, table, entry)

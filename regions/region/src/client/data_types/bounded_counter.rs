@@ -47,14 +47,6 @@ pub(in crate::client) struct ClaimSteps<'a> {
     _waiting: CounterWaiter<'a>,
 }
 
-/// Returns true if `command` creates a bounded counter.
-pub(super) fn is_creation(region: &Region, command: &WriteCommand) -> bool {
-    let Some(ItemCommand { item, operation: Operation::Put(_), .. }) = command.only_item() else {
-        return false;
-    };
-    has_type(region, &item.table, DataType::BoundedCounter)
-}
-
 /// Returns true if `operation` on `table` is a global claim, although its request does not ask for one.
 pub(in crate::client) fn is_claim(table: &TableDefinition, operation: &Operation) -> bool {
     table.shape.data_type == DataType::BoundedCounter && matches!(operation, Operation::Put(_))

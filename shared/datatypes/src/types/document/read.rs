@@ -8,6 +8,9 @@ use super::{FieldKind, Step, Tree};
 use crate::value::{Visitor, part_of_set, visit_json};
 use crate::{JsonText, Path, Pointer, VisibleValue};
 
+/// Most documents fit, so that their text is allocated once.
+const USUAL_TEXT_BYTES: usize = 1 << 10;
+
 /// An object or a set of a document, or the document itself.
 #[derive(Clone, Copy, Debug, Eq)]
 pub struct VisibleField<'a> {
@@ -25,7 +28,7 @@ impl PartialEq for VisibleField<'_> {
 impl VisibleField<'_> {
     /// Returns the JSON text, or `None` if it has more than `bytes_max` bytes. It reads no more than that.
     pub(crate) fn text(self, bytes_max: usize) -> Option<String> {
-        let mut out = String::new();
+        let mut out = String::with_capacity(USUAL_TEXT_BYTES);
         self.tree.field(self.path).render(&mut out, bytes_max)?;
         Some(out)
     }
@@ -100,18 +103,24 @@ impl<'a> Field<'a> {
     }
 
     fn render(&self, out: &mut String, bytes_max: usize) -> Option<()> {
-        let mut separator = "";
-        if self.is(&FieldKind::Object) {
+        if let Some(FieldKind::Value(text)) = self.kind() {
+            out.push_str(text.as_str());
+        } else if self.is(&FieldKind::Object) {
             out.push('{');
+            let start = out.len();
             for (step, child) in self.children_except(|_| false) {
                 if let Step::Member(name) = step {
-                    out.extend([separator, name, ":"]);
+                    if out.len() > start {
+                        out.push(',');
+                    }
+                    out.push_str(name);
+                    out.push(':');
                 }
                 child.render(out, bytes_max)?;
-                separator = ",";
             }
             out.push('}');
         } else if self.is(&FieldKind::Set) {
+            let mut separator = "";
             out.push('[');
             for element in self.elements() {
                 out.extend([separator, element.as_str()]);

@@ -109,3 +109,17 @@ fn a_note_beyond_the_limit_ends_the_oldest_of_the_same_peer() {
     assert_eq!(deciders.count(), Deciders::NOTES_MAX);
     assert_eq!(deciders.dropped(), 1);
 }
+
+#[test]
+fn choosing_this_region_counts_as_deciding_and_leaves_a_note_as_it_is() {
+    let mut deciders = Deciders::default();
+    let first = pass_on(&mut deciders, 1, "b");
+    let mut retry = begin(&mut deciders, 1, 0);
+    assert!(!deciders.choose_here(&mut retry, 0));
+    deciders.withdraw(&first);
+    assert!(deciders.choose_here(&mut retry, 0));
+
+    let mut third = begin(&mut deciders, 1, 0);
+    assert_eq!(deciders.choose(&mut third, 0), Decider::Here);
+    assert!(!deciders.pass_on(&mut third, region("b"), 0));
+}
