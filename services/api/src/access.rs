@@ -8,6 +8,7 @@
 //!
 //! All spaces of a process share one [`Access`]. A handler sees only the grants for its own space.
 //!
+//! A connection [keeps](crate::http::verified) its last credential, and verifies only another one in full.
 //! The request's [guard](crate::request::guard) then checks the credential for as long as the request lasts.
 //! Without `security.tokens`, clients have no principal and their credentials are not read.
 
@@ -23,6 +24,7 @@ use core::net::SocketAddr;
 use core::sync::atomic::AtomicUsize;
 use core::time::Duration;
 use std::io;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use actix_web::http::header::HeaderMap;
@@ -39,8 +41,9 @@ use self::limits::ClientLimiter;
 pub(crate) use self::limits::Usage;
 use self::logins::Logins;
 use self::penalties::Penalties;
-use crate::http::connections::Via;
+use crate::http::connections::{ClientConnection, Via};
 use crate::http::route::{ListenerKind, Rule, Variable};
+use crate::http::verified::{Proof, VerifiedCredential};
 use crate::problem::{AccessRefusal, BadCredential, Problem};
 use crate::request::{ApiRequest, Source};
 
@@ -49,6 +52,9 @@ const GUESS_DELAY_MAX: Duration = Duration::from_millis(250);
 
 /// The usual start of a JWT: `{"` and a letter, in base64.
 const JWT_START: &str = "eyJ";
+
+/// A principal, and the credential that has proved it.
+pub(crate) type Authenticated = (Arc<Principal>, Rc<VerifiedCredential>);
 
 #[derive(Debug)]
 pub(crate) struct Access {
@@ -96,17 +102,26 @@ impl Access {
             {
                 Some(self.verify_sent(region, request, bearer(request.headers)?).await?)
             }
-            Source::Client(_) | Source::Console => match self.logins.credential(request.headers) {
-                Some(credential) => {
-                    let principal = self.verify(region, &credential).await?;
-                    let id = self.logins.id(request.headers).ok_or(BadCredential::Missing)?;
-                    self.watch(region, request, Credential::Login(id));
-                    Some(principal)
-                }
-                None => Some(self.verify_sent(region, request, bearer(request.headers)?).await?),
-            },
+            Source::Client(_) | Source::Console => {
+                Some(Box::pin(self.verify_viewer(region, request)).await?)
+            }
         };
         principal.map_or(Ok(()), |principal| self.admit_principal(region, request, principal, rule))
+    }
+
+    /// Works like [`Self::verify_sent`], for a request that may have the cookie of a login instead.
+    async fn verify_viewer(
+        self: &Arc<Self>,
+        region: &Region,
+        request: &ApiRequest<'_>,
+    ) -> Result<Arc<Principal>, Problem> {
+        let Some(credential) = self.logins.credential(request.headers) else {
+            return self.verify_sent(region, request, bearer(request.headers)?).await;
+        };
+        let principal = self.verify(region, &credential).await?;
+        let id = self.logins.id(request.headers).ok_or(BadCredential::Missing)?;
+        self.watch(region, request, Credential::Login(id));
+        Ok(principal)
     }
 
     /// Admits a request whose credential has proved `principal`.
@@ -171,15 +186,15 @@ impl Access {
         }
     }
 
-    /// Returns the principal of a socket's client, who has sent `credential` from that address.
+    /// Authenticates a socket's client, who has sent `credential` from that address.
     pub(crate) async fn socket_client(
         &self,
         region: &Region,
         from: Option<SocketAddr>,
         credential: &str,
-    ) -> Result<Arc<Principal>, Problem> {
-        let principal = self.verify_from(region, from, credential).await?;
-        Ok(principal.in_space(region.settings().space_name())?)
+    ) -> Result<Authenticated, Problem> {
+        let (principal, verified) = self.authenticate_from(region, from, credential).await?;
+        Ok((principal.in_space(region.settings().space_name())?, verified))
     }
 
     /// Verifies the credential that `request` has sent, and has its guard watch it. Delays the answer to a guess.
@@ -189,27 +204,47 @@ impl Access {
         request: &ApiRequest<'_>,
         credential: &str,
     ) -> Result<Arc<Principal>, Problem> {
-        let principal = match request.connection() {
-            Some(connection) => self.verify_from(region, connection.from(), credential).await?,
-            None => self.verify(region, credential).await?,
+        // The console's calls end with the request for their page, and need no guard.
+        let Some(connection) = request.connection() else {
+            return Box::pin(self.verify(region, credential)).await;
         };
-        self.watch(region, request, Credential::Sent(credential.into()));
+        let kept = connection.verified.borrow().clone().filter(|kept| kept.is(credential));
+        let (principal, verified) = match kept.and_then(|it| Some((self.proven(region, &it)?, it)))
+        {
+            Some(authenticated) => authenticated,
+            None => Box::pin(self.authenticate_on(region, connection, credential)).await?,
+        };
+        self.watch(region, request, Credential::Sent(verified));
         Ok(principal)
     }
 
-    /// Verifies the credential of the client at `from`, and delays the answer to a guess.
-    async fn verify_from(
+    /// Authenticates the client of `connection`, which then keeps the credential.
+    async fn authenticate_on(
+        &self,
+        region: &Region,
+        connection: &ClientConnection,
+        credential: &str,
+    ) -> Result<Authenticated, Problem> {
+        let (principal, verified) =
+            self.authenticate_from(region, connection.from(), credential).await?;
+        connection.verified.replace(verified.is_worth_keeping().then(|| Rc::clone(&verified)));
+        Ok((principal, verified))
+    }
+
+    /// Authenticates the client at `from`, and delays the answer to a guess.
+    async fn authenticate_from(
         &self,
         region: &Region,
         from: Option<SocketAddr>,
         credential: &str,
-    ) -> Result<Arc<Principal>, Problem> {
-        let verified = self.verify(region, credential).await;
-        if verified.as_ref().is_err_and(|it| it.refusal() == Some(AccessRefusal::Invalid)) {
+    ) -> Result<Authenticated, Problem> {
+        let proven = self.prove(region, credential).await;
+        if proven.as_ref().is_err_and(|it| it.refusal() == Some(AccessRefusal::Invalid)) {
             // A valid token from the same address is not delayed.
-            Box::pin(tokio::time::sleep(self.guesses.record(from).min(GUESS_DELAY_MAX))).await;
+            tokio::time::sleep(self.guesses.record(from).min(GUESS_DELAY_MAX)).await;
         }
-        verified
+        let (principal, proof) = proven?;
+        Ok((principal, Rc::new(VerifiedCredential { text: credential.into(), proof })))
     }
 
     /// Returns the principal that a token or a JWT proves, with its grants for all spaces.
@@ -218,13 +253,24 @@ impl Access {
         region: &Region,
         credential: &str,
     ) -> Result<Arc<Principal>, Problem> {
-        match self.verifier_of(credential) {
-            Some(jwt) => Box::pin(jwt.verify(credential)).await,
-            None if credential.starts_with(JWT_START) => {
-                Err(BadCredential::Jwt("is not accepted, because jwt.jwks is not set").into())
-            }
-            None => region.access().verify_token(&secret(credential)?).await.map_err(unverified),
+        Ok(self.prove(region, credential).await?.0)
+    }
+
+    async fn prove(
+        &self,
+        region: &Region,
+        credential: &str,
+    ) -> Result<(Arc<Principal>, Proof), Problem> {
+        if let Some(jwt) = self.verifier_of(credential) {
+            let (principal, proof) = Box::pin(jwt.verify(credential)).await?;
+            return Ok((principal, Proof::Jwt(proof)));
         }
+        if credential.starts_with(JWT_START) {
+            return Err(BadCredential::Jwt("is not accepted, because jwt.jwks is not set").into());
+        }
+        let secret = secret(credential)?;
+        let principal = region.access().verify_token(&secret).await.map_err(unverified)?;
+        Ok((principal, Proof::Token(secret)))
     }
 
     /// Returns the result of each of `jwt.rules` for a verified credential. A token has none.

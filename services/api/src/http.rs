@@ -9,6 +9,7 @@ pub(crate) mod reply;
 pub(crate) mod route;
 pub(crate) mod unread;
 pub(crate) mod upstream;
+pub(crate) mod verified;
 pub(crate) mod vocabulary;
 
 pub(crate) use tombolo_causality::rfc3339;

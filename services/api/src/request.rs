@@ -194,6 +194,13 @@ impl<'a> ApiRequest<'a> {
         cx: &ApiContext,
         limits: BodyLimits,
     ) -> Result<Bytes, Problem> {
+        match body::take_arrived(self.headers, &mut self.payload, limits)? {
+            Some(body) => self.guard.check().map(|()| body),
+            None => Box::pin(self.await_body(cx, limits)).await,
+        }
+    }
+
+    async fn await_body(&mut self, cx: &ApiContext, limits: BodyLimits) -> Result<Bytes, Problem> {
         let account = || self.context.account(cx.region.memory());
         let read = body::read_reserved(self.headers, &mut self.payload, limits, account);
         let read = self.guard.during(pin!(read)).await?;

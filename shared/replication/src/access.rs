@@ -13,7 +13,9 @@ mod token_pull;
 mod token_set;
 
 use core::num::NonZeroU32;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
+
+use blake3::hazmat::{ContextKey, HasherExt as _, hash_derive_key_context};
 
 pub(crate) use self::conditions::{JudgedValue, JudgedWrite};
 pub use self::conditions::{
@@ -81,11 +83,13 @@ impl Principal {
 
     /// Returns the identity of this principal's request. Another principal's equal request has another one.
     pub fn own(&self, identity: RequestIdentity) -> RequestIdentity {
+        static CONTEXT: LazyLock<ContextKey> =
+            LazyLock::new(|| hash_derive_key_context("tombolo idempotency key of a principal 1"));
         let mut request = identity.request;
-        let mut hasher = blake3::Hasher::new_derive_key("tombolo idempotency key of a principal 1");
+        let mut hasher = blake3::Hasher::new_from_context_key(&CONTEXT);
         hasher.update(&request.key.0).update(self.id.as_bytes());
         let mut key = [0; 16];
-        hasher.finalize_xof().fill(&mut key);
+        key.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
         request.key = IdempotencyKeyHash(key);
         // The first attempt may have come before tokens were turned on.
         RequestIdentity { request, legacy_key: Some(identity.request.key), ..identity }
@@ -174,7 +178,10 @@ mod tests {
         };
         assert_eq!(own("a", "one"), own("a", "other"));
         assert_ne!(own("a", "one").request.key, own("b", "one").request.key);
-        assert_ne!(own("a", "one").request.key, key);
+        // Records are stored under this key.
+        let material = [&key.0[..], b"a"].concat();
+        let derived = blake3::derive_key("tombolo idempotency key of a principal 1", &material);
+        assert_eq!(own("a", "one").request.key.0, derived[..16]);
         assert_eq!(
             (own("a", "one").request.hash, own("a", "one").legacy_key),
             (request.hash, Some(key))

@@ -11,9 +11,10 @@ use actix_web::http::header::{self, HeaderMap};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use tombolo_region::{Region, SubmitError};
-use tombolo_replication::access::TokenRefusal;
+use tombolo_replication::access::{Principal, TokenRefusal};
 
 use super::{Access, secret, unverified};
+use crate::http::verified::{Proof, VerifiedCredential};
 use crate::problem::{BadCredential, Problem};
 use crate::request::ApiRequest;
 
@@ -23,11 +24,11 @@ pub(crate) const BEARER_PROTOCOL: &str = "bearer";
 /// The credential that has admitted a request.
 pub(crate) enum Credential {
     /// A token or a JWT.
-    Sent(Box<str>),
+    Sent(Rc<VerifiedCredential>),
     /// The id of a console's session, which holds one.
     Login(blake3::Hash),
     /// A function that lists those with which the client is logged in on its WebSocket.
-    Socket(Box<dyn Fn() -> Vec<Rc<str>>>),
+    Socket(Box<dyn Fn() -> Vec<Rc<VerifiedCredential>>>),
 }
 
 impl Access {
@@ -50,9 +51,9 @@ impl Access {
             _ if is_default && access.roles.load(Ordering::Relaxed) != role => {
                 Err(SubmitError::Stopping.into())
             }
-            Credential::Sent(text) => access.verify_again(&region, text),
+            Credential::Sent(sent) => access.check(&region, sent),
             Credential::Socket(held) => {
-                held().iter().try_for_each(|text| access.verify_again(&region, text))
+                held().iter().try_for_each(|sent| access.check(&region, sent))
             }
             Credential::Login(id) => {
                 let text = access.logins.credential_of(id).ok_or(BadCredential::Missing)?;
@@ -69,8 +70,31 @@ impl Access {
         }
     }
 
-    /// Verifies a credential that was valid before. It never waits for the provider's keys.
-    pub(crate) fn verify_again(&self, region: &Region, credential: &str) -> Result<(), Problem> {
+    /// Fails once `credential` has ended. It never waits for the provider's keys.
+    pub(crate) fn check(
+        &self,
+        region: &Region,
+        credential: &VerifiedCredential,
+    ) -> Result<(), Problem> {
+        match self.proven(region, credential) {
+            Some(_) => Ok(()),
+            None => self.verify_again(region, &credential.text),
+        }
+    }
+
+    /// Returns the principal of `credential` if its proof still holds. Otherwise it must be verified again.
+    pub(super) fn proven(
+        &self,
+        region: &Region,
+        credential: &VerifiedCredential,
+    ) -> Option<Arc<Principal>> {
+        match &credential.proof {
+            Proof::Token(secret) => region.access().check_token(secret).ok(),
+            Proof::Jwt(proof) => self.jwt.as_ref()?.proven(proof),
+        }
+    }
+
+    fn verify_again(&self, region: &Region, credential: &str) -> Result<(), Problem> {
         match self.verifier_of(credential) {
             Some(jwt) => jwt.verify_again(credential),
             None => region.access().check_token(&secret(credential)?).map(drop).map_err(unverified),
@@ -109,9 +133,12 @@ fn authorization<'a>(
 ) -> Result<Option<&'a str>, TokenRefusal> {
     let mut values = headers.get_all(header::AUTHORIZATION);
     let Some(value) = values.next() else { return Ok(None) };
-    let text = value.to_str().ok().filter(|_| values.next().is_none());
+    // `to_str` would look at each byte alone. No credential with other characters is valid.
+    let text = str::from_utf8(value.as_bytes()).ok().filter(|_| values.next().is_none());
     let parts = text.ok_or(TokenRefusal::Malformed)?.split_once(' ');
-    Ok(parts.filter(|(sent, _)| sent.eq_ignore_ascii_case(scheme)).map(|(_, rest)| rest.trim()))
+    Ok(parts
+        .filter(|(sent, _)| sent.eq_ignore_ascii_case(scheme))
+        .map(|(_, rest)| rest.trim_ascii()))
 }
 
 #[cfg(test)]

@@ -39,6 +39,8 @@ const OUTAGE_CAUSES_MAX: usize = 8;
 #[derive(Debug)]
 pub(super) struct TrustedKeys {
     pub(super) set: KeySet,
+    /// It grows with each new set.
+    pub(super) generation: u64,
     /// The JWTs that these keys have verified.
     pub(super) verified: Mutex<VerifiedJwts>,
     text: Vec<u8>,
@@ -108,6 +110,10 @@ impl Jwks {
 
     pub(super) fn current(&self) -> Option<Arc<TrustedKeys>> {
         self.current.borrow().keys.clone()
+    }
+
+    pub(super) fn generation(&self) -> Option<u64> {
+        Some(self.current.borrow().keys.as_ref()?.generation)
     }
 
     pub(super) fn ask_for_reading(&self) {
@@ -222,7 +228,8 @@ impl JwksUpdater {
         }
         self.skipped.clone_from(&set.skipped);
         let verified = Mutex::new(VerifiedJwts::new());
-        Ok(Arc::new(TrustedKeys { set, verified, text }))
+        let generation = self.readings.keys.as_ref().map_or(0, |keys| keys.generation + 1);
+        Ok(Arc::new(TrustedKeys { set, generation, verified, text }))
     }
 
     fn record(&mut self, began: Instant, reading: io::Result<Arc<TrustedKeys>>) {

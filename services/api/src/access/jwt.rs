@@ -20,6 +20,7 @@ use self::rules::RuleResult;
 use super::jwks::key_set::{KeySet, library_algorithms};
 use super::jwks::{Jwks, TrustedKeys};
 use super::signatures;
+use crate::http::verified::JwtProof;
 use crate::problem::{BadCredential, Problem};
 
 /// The longest JWT.
@@ -62,7 +63,7 @@ impl JwtVerifier {
         Ok(Some(Self { settings: settings.clone(), validation, keys: Jwks::start(settings)? }))
     }
 
-    pub(super) async fn verify(&self, jwt: &str) -> Result<Arc<Principal>, Problem> {
+    pub(super) async fn verify(&self, jwt: &str) -> Result<(Arc<Principal>, JwtProof), Problem> {
         if jwt.len() > JWT_BYTES_MAX {
             return Err(BadCredential::Jwt("is too long; ask the provider for fewer claims").into());
         }
@@ -84,6 +85,13 @@ impl JwtVerifier {
         Ok(self.verify_with(&keys, jwt)?)
     }
 
+    /// Returns the principal of a verified JWT, unless that has expired or the keys have changed.
+    pub(super) fn proven(&self, proof: &JwtProof) -> Option<Arc<Principal>> {
+        let holds = self.keys.generation() == Some(proof.generation)
+            && get_current_timestamp() < proof.end_s;
+        proof.principal.upgrade().filter(|_| holds)
+    }
+
     /// Verifies a JWT with the present keys.
     pub(super) fn verify_again(&self, jwt: &str) -> Result<(), Problem> {
         let keys = self.keys.current().ok_or(Problem::KeysUnavailable)?;
@@ -97,7 +105,11 @@ impl JwtVerifier {
         Ok(rules::apply(&self.settings, &self.claims(&keys.set, jwt)?)?)
     }
 
-    fn verify_with(&self, keys: &TrustedKeys, jwt: &str) -> Result<Arc<Principal>, BadCredential> {
+    fn verify_with(
+        &self,
+        keys: &TrustedKeys,
+        jwt: &str,
+    ) -> Result<(Arc<Principal>, JwtProof), BadCredential> {
         let cache = || keys.verified.lock().unwrap_or_else(PoisonError::into_inner);
         let hash = blake3::hash(jwt.as_bytes());
         let cached = cache().get(&hash).cloned();
@@ -113,7 +125,9 @@ impl JwtVerifier {
             cache().put(hash, verified.clone());
             verified
         };
-        if get_current_timestamp() < end_s { Ok(principal) } else { Err(EXPIRED) }
+        let generation = keys.generation;
+        let proof = JwtProof { generation, end_s, principal: Arc::downgrade(&principal) };
+        if get_current_timestamp() < end_s { Ok((principal, proof)) } else { Err(EXPIRED) }
     }
 
     fn header(&self, jwt: &str) -> Result<Header, BadCredential> {

@@ -89,7 +89,7 @@ pub(crate) fn capacity(item: &Item) -> usize {
 fn begin(out: &mut JsonBody, item: &Item, form: Form, version: &str) -> Option<WriteId> {
     add_key(out, item);
     if let Some(key) = form.key_base64(item.id.key.as_str()) {
-        add_text(out, "key_base64", key.as_bytes());
+        add_text(out, br#","key_base64":""#, key.as_bytes());
     }
     add_content(out, item, form, version)
 }
@@ -105,14 +105,14 @@ fn add_content(out: &mut JsonBody, item: &Item, form: Form, version: &str) -> Op
     if let (Some(_), Some(bounds)) = (&item.value, &item.bounds) {
         add_bounds(out, bounds);
     }
-    add_text(out, "version", version.as_bytes());
+    add_text(out, br#","version":""#, version.as_bytes());
     latest
 }
 
 /// Closes the object, adding `expires_at` and `conflicts` if the item has them.
 fn end(out: &mut JsonBody, item: &Item) {
     if let Some(deadline_ms) = item.expires_at_ms {
-        add_text(out, "expires_at", &rfc3339::format(deadline_ms));
+        add_text(out, br#","expires_at":""#, &rfc3339::format(deadline_ms));
     }
     if item.conflicts > 0 {
         out.extend_from_slice(format!(",\"conflicts\":{}", item.conflicts).as_bytes());
@@ -161,15 +161,15 @@ fn add_bounds(out: &mut JsonBody, Bounds { floor, shares }: &Bounds) {
 
 /// Adds the time and the region of a write.
 fn add_written(out: &mut JsonBody, written: WriteId) {
-    add_text(out, "written_at", &rfc3339::format(written.stamp.millis()));
-    add_text(out, "written_in", written.dot.replica.region.as_str().as_bytes());
+    add_text(out, br#","written_at":""#, &rfc3339::format(written.stamp.millis()));
+    add_text(out, br#","written_in":""#, written.dot.replica.region.as_str().as_bytes());
 }
 
-/// Adds a member whose text needs no escapes.
-fn add_text(out: &mut JsonBody, name: &str, text: &[u8]) {
-    for part in [b",\"", name.as_bytes(), b"\":\"", text, b"\""] {
-        out.extend_from_slice(part);
-    }
+/// Adds a member whose text needs no escapes. `start` is all that precedes that text.
+fn add_text(out: &mut JsonBody, start: &[u8], text: &[u8]) {
+    out.extend_from_slice(start);
+    out.extend_from_slice(text);
+    out.push(b'"');
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ use tombolo_settings::HostName;
 
 use super::route::ListenerKind;
 use super::upstream::Upstreams;
+use super::verified::VerifiedCredential;
 
 #[derive(Debug)]
 pub(crate) struct Connections {
@@ -37,6 +38,8 @@ pub(crate) struct ClientConnection {
     pub(crate) is_tls: bool,
     /// Counts the connection for the last principal that used it, if that has a limit.
     pub(crate) counted: RefCell<Option<OpenConnection>>,
+    /// The last credential that was valid.
+    pub(crate) verified: RefCell<Option<Rc<VerifiedCredential>>>,
     /// The last principal, if it is a user.
     pub(crate) user: RefCell<Option<UserId>>,
     /// Set if another node of this region has opened the connection for a client.
@@ -109,6 +112,7 @@ impl ClientConnection {
             remote,
             is_tls,
             counted: RefCell::default(),
+            verified: RefCell::default(),
             user: RefCell::default(),
             relayed: OnceCell::new(),
             upstreams: OnceCell::new(),

@@ -3,7 +3,6 @@
 //! It checks no grant for items. The service does that with the principal.
 
 use core::cell::RefCell;
-use core::fmt;
 use core::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -18,6 +17,7 @@ use super::Refusal;
 use super::caller::stopping;
 use crate::access::{Access, Usage};
 use crate::http::connections::OpenConnection;
+use crate::http::verified::VerifiedCredential;
 use crate::problem::{AccessRefusal, Problem, Shortage};
 use crate::request::guard::CHECK_INTERVAL;
 use crate::telemetry::metrics::RequestMetrics;
@@ -37,8 +37,9 @@ pub struct Admission {
     pub(crate) counted: RefCell<Option<OpenConnection>>,
 }
 
+#[derive(Debug)]
 pub(crate) struct Login {
-    credential: Rc<str>,
+    credential: Rc<VerifiedCredential>,
     principal: Arc<Principal>,
     usage: Option<Arc<Usage>>,
 }
@@ -57,7 +58,7 @@ impl Admission {
     /// Logs in with a token or a JWT, and delays the answer to a guess. A failure keeps the earlier credential.
     pub async fn authenticate(&self, credential: &str) -> Result<Arc<Principal>, Refusal> {
         let verified = self.access.socket_client(&self.region, self.remote, credential).await;
-        let principal = verified.map_err(|problem| self.refuse(problem))?;
+        let (principal, credential) = verified.map_err(|problem| self.refuse(problem))?;
         let usage = self.access.limits.usage(&principal);
         if let Some(usage) = &usage {
             let admitted = usage.admit_connection(&mut self.counted.borrow_mut());
@@ -65,8 +66,7 @@ impl Admission {
         } else {
             self.counted.take();
         }
-        let login =
-            Login { credential: credential.into(), principal: Arc::clone(&principal), usage };
+        let login = Login { credential, principal: Arc::clone(&principal), usage };
         self.login.replace(Some(login));
         Ok(principal)
     }
@@ -110,7 +110,7 @@ impl Admission {
                 return Refusal { detail, ..Problem::TlsRequired.into() };
             }
             if let Some(credential) = self.credential()
-                && let Err(problem) = self.access.verify_again(&self.region, &credential)
+                && let Err(problem) = self.access.check(&self.region, &credential)
             {
                 return self.refuse(problem);
             }
@@ -118,7 +118,7 @@ impl Admission {
         stopping()
     }
 
-    fn credential(&self) -> Option<Rc<str>> {
+    fn credential(&self) -> Option<Rc<VerifiedCredential>> {
         self.login.borrow().as_ref().map(|login| Rc::clone(&login.credential))
     }
 
@@ -138,12 +138,5 @@ impl Admission {
         }
         self.record_shortage(problem.entry().code, 1);
         problem.into()
-    }
-}
-
-/// It leaves out the credential.
-impl fmt::Debug for Login {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Login").field("principal", &self.principal).finish_non_exhaustive()
     }
 }

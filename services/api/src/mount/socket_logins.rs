@@ -17,6 +17,7 @@ use super::{Caller, MountRequest, Refusal};
 use crate::access::Access;
 use crate::access::credential::Credential;
 use crate::http::connections::{ClientConnection, OpenConnection};
+use crate::http::verified::VerifiedCredential;
 use crate::problem::{BadCredential, Problem};
 use crate::telemetry::metrics::RequestMetrics;
 
@@ -35,8 +36,9 @@ pub struct SocketLogins {
 }
 
 /// A valid credential. The socket's guard watches it until it is dropped.
+#[derive(Debug)]
 pub struct SocketLogin {
-    credential: Rc<str>,
+    credential: Rc<VerifiedCredential>,
     principal: Arc<Principal>,
     /// Counts the socket once for the principal, if that has a limit.
     connection: Rc<Option<OpenConnection>>,
@@ -47,7 +49,7 @@ pub struct SocketLogin {
 struct HeldLogins(RefCell<Vec<Weak<SocketLogin>>>);
 
 impl HeldLogins {
-    fn credentials(&self) -> Vec<Rc<str>> {
+    fn credentials(&self) -> Vec<Rc<VerifiedCredential>> {
         let held = self.0.borrow();
         held.iter().filter_map(Weak::upgrade).map(|login| Rc::clone(&login.credential)).collect()
     }
@@ -114,10 +116,10 @@ impl SocketLogins {
             return Err(Refusal { detail, ..self.refuse(None, BadCredential::Missing.into()) });
         }
         let verified = self.access.socket_client(&self.region, self.from, credential).await;
-        let principal = verified.map_err(|problem| self.refuse(None, problem))?;
-        let login = match self.held.find(|login| *login.credential == *credential) {
+        let (principal, verified) = verified.map_err(|problem| self.refuse(None, problem))?;
+        let login = match self.held.find(|login| login.credential.is(credential)) {
             Some(login) => login,
-            None => self.hold(credential, &principal)?,
+            None => self.hold(verified, &principal)?,
         };
         if let Some(usage) = self.access.limits.usage(&principal) {
             while let Err(Problem::Limited { retry_after, .. }) = usage.admit_request() {
@@ -130,7 +132,7 @@ impl SocketLogins {
 
     fn hold(
         &self,
-        credential: &str,
+        credential: Rc<VerifiedCredential>,
         principal: &Arc<Principal>,
     ) -> Result<Rc<SocketLogin>, Refusal> {
         let connection = match self.held.find(|login| login.principal.id == principal.id) {
@@ -145,7 +147,7 @@ impl SocketLogins {
             return Err(Refusal { status: StatusCode::FORBIDDEN, code: "forbidden", detail });
         }
         let principal = Arc::clone(principal);
-        let login = Rc::new(SocketLogin { credential: credential.into(), principal, connection });
+        let login = Rc::new(SocketLogin { credential, principal, connection });
         held.push(Rc::downgrade(&login));
         Ok(login)
     }
@@ -176,12 +178,5 @@ impl SocketLogins {
 impl fmt::Debug for SocketLogins {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("SocketLogins").field("from", &self.from).finish_non_exhaustive()
-    }
-}
-
-/// It leaves out the credential.
-impl fmt::Debug for SocketLogin {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("SocketLogin").field("principal", &self.principal).finish_non_exhaustive()
     }
 }

@@ -1,5 +1,6 @@
 //! This module reads a request's whole body, within limits of size and time.
 
+mod arrived;
 mod budget;
 mod encoding;
 mod filtered;
@@ -9,7 +10,6 @@ mod upload;
 
 use core::future::poll_fn;
 use core::pin::pin;
-use core::task::{Context, Waker};
 use core::time::Duration;
 
 use actix_web::body::{BodyStream, MessageBody};
@@ -17,6 +17,7 @@ use actix_web::dev::Payload;
 use actix_web::http::header::{self, HeaderMap};
 use actix_web::web::{Bytes, BytesMut};
 
+pub(crate) use self::arrived::{await_decoding, take_arrived};
 pub(crate) use self::budget::{TURN_BYTES, parse_aside, read_reserved};
 pub(crate) use self::encoding::parse_json;
 pub(crate) use self::filtered::read_filtered;
@@ -92,13 +93,13 @@ fn declared_length(headers: &HeaderMap, limits: BodyLimits) -> Result<Option<usi
     Ok(length)
 }
 
-/// Refuses a body that is compressed, or declares too many bytes.
-fn check_head(headers: &HeaderMap, limits: BodyLimits) -> Result<(), Problem> {
+/// Works like [`declared_length`], and also refuses a body that is compressed.
+fn check_head(headers: &HeaderMap, limits: BodyLimits) -> Result<Option<usize>, Problem> {
     let encoding = headers.get(header::CONTENT_ENCODING);
     if encoding.is_some_and(|encoding| !encoding.as_bytes().eq_ignore_ascii_case(b"identity")) {
         return Err(Problem::ContentEncoding);
     }
-    declared_length(headers, limits).map(drop)
+    declared_length(headers, limits)
 }
 
 /// Returns the further time that an upload has earned with `length` bytes.
@@ -135,23 +136,12 @@ async fn collect_chunks(
 ) -> Result<Bytes, Problem> {
     let BodyLimits { bytes_max, timeout, is_upload } = limits;
     let mut timer = ClientTimer::start(timeout);
-    // In HTTP/1, the first poll precedes the bytes that arrived with the head, and actix-http polls again at
-    // once. A real waker would make it process the whole connection once more.
-    let mut is_first = matches!(payload, Payload::H1 { .. });
     let mut chunks = pin!(BodyStream::new(payload));
-    let mut next = async || {
-        let poll = |task: &mut Context<'_>| {
-            let mut noop = Context::from_waker(Waker::noop());
-            let is_first = core::mem::take(&mut is_first);
-            chunks.as_mut().poll_next(if is_first { &mut noop } else { task })
-        };
-        poll_fn(poll).await
-    };
     let mut first = Bytes::new();
     let mut rest = BytesMut::new();
     while let Some(chunk) = tokio::select! {
         biased;
-        chunk = next() => chunk,
+        chunk = poll_fn(|task| chunks.as_mut().poll_next(task)) => chunk,
         () = timer.expiry() => return Err(Problem::BodyTimeout { timeout }),
     } {
         let chunk = chunk.map_err(|_| Problem::BodyIncomplete)?;

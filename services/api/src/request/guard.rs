@@ -65,11 +65,15 @@ impl Guard {
         effect: RequestEffect,
         mut handler: Pin<&mut impl Future<Output = Result<HttpResponse, Problem>>>,
     ) -> Result<HttpResponse, Problem> {
-        // A handler that finishes at its first poll needs no second check: admission has just checked the credential.
-        let reply = match poll_fn(|task| Poll::Ready(handler.as_mut().poll(task))).await {
-            Poll::Ready(reply) => reply?,
-            Poll::Pending if effect == RequestEffect::Reads => self.during(handler).await??,
-            Poll::Pending => handler.await?,
+        let reply = match effect {
+            RequestEffect::MayWrite => handler.await?,
+            // A handler that finishes at its first poll needs no second check: admission has just checked the credential.
+            RequestEffect::Reads => {
+                match poll_fn(|task| Poll::Ready(handler.as_mut().poll(task))).await {
+                    Poll::Ready(reply) => reply?,
+                    Poll::Pending => self.during(handler).await??,
+                }
+            }
         };
         Ok(if self.is_watching() { answer::guard(reply, self) } else { reply })
     }

@@ -30,6 +30,9 @@ pub(crate) static EARLIER_ATTEMPT: HeaderName = HeaderName::from_static("tombolo
 
 const KEY_CHARS_MAX: usize = 255;
 
+/// Parts up to this size are hashed together, because each call of the hasher costs more than their copy.
+const SHORT_PART_BYTES: usize = 1 << 10;
+
 /// Identifies a request, if it has an idempotency key.
 pub(crate) fn read(
     method: &Method,
@@ -103,8 +106,10 @@ pub(crate) fn with_earlier_attempt(headers: &HeaderMap, region: RegionId) -> Hea
 
 /// Joins the lines of `name` like [`crate::http::entity_tags::joined`], but accepts any bytes.
 fn joined(headers: &HeaderMap, name: &HeaderName) -> Vec<u8> {
-    let lines: Vec<_> = headers.get_all(name).map(HeaderValue::as_bytes).collect();
-    lines.join(&b", "[..])
+    let mut lines = headers.get_all(name).map(HeaderValue::as_bytes);
+    let mut joined = lines.next().unwrap_or_default().to_vec();
+    lines.for_each(|line| joined.extend([b", ", line].concat()));
+    joined
 }
 
 /// Returns the one path that all spellings of `target` share.
@@ -135,10 +140,17 @@ fn normalized(segment: &str) -> String {
 /// Hashes each part after its length, so that different sequences have different input.
 fn hash(parts: &[&[u8]]) -> [u8; 16] {
     let mut hasher = blake3::Hasher::new();
+    let mut input = Vec::with_capacity(SHORT_PART_BYTES);
     for part in parts {
-        hasher.update(&(part.len() as u64).to_be_bytes());
-        hasher.update(part);
+        input.extend_from_slice(&(part.len() as u64).to_be_bytes());
+        if part.len() <= SHORT_PART_BYTES {
+            input.extend_from_slice(part);
+        } else {
+            hasher.update(&input).update(part);
+            input.clear();
+        }
     }
+    hasher.update(&input);
     let mut out = [0; 16];
     out.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
     out
@@ -264,6 +276,15 @@ mod tests {
         assert!(identity(&Method::PUT, "/", &"k".repeat(255), b"").is_some());
         for key in ["", "a b", &"k".repeat(256)] {
             assert_eq!(identity(&Method::PUT, "/", key, b""), None, "{key}");
+        }
+    }
+
+    #[test]
+    fn short_and_long_parts_are_hashed_alike() {
+        for length in [0, SHORT_PART_BYTES, SHORT_PART_BYTES + 1, 100_000] {
+            let parts = [&b"first"[..], &vec![7; length], b"last"];
+            let input = parts.map(|part| [&(part.len() as u64).to_be_bytes(), part].concat());
+            assert_eq!(hash(&parts), blake3::hash(&input.concat()).as_bytes()[..16]);
         }
     }
 }

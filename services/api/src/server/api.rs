@@ -4,6 +4,8 @@
 //! or middleware.
 
 mod admission;
+#[cfg(test)]
+mod allocations;
 mod capacity;
 mod console_backend;
 mod denied_definition;

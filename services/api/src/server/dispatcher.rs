@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use actix_web::HttpResponse;
 use actix_web::dev::Payload;
-use arc_swap::{ArcSwapOption, Guard};
+use arc_swap::ArcSwapOption;
 use tombolo_region::{Nodes, SubmitError};
 use tombolo_replication::space::SpaceName;
 use tombolo_settings::{Settings, SpaceIdentity};
@@ -78,12 +78,12 @@ impl Dispatcher {
         payload: &mut Payload,
     ) -> Result<HttpResponse, Problem> {
         self.accept_mark(head)?;
-        // Unlike a reference count, this guard usually writes nothing that the workers share.
-        let api = self.api.load();
+        // A thread has only eight cheap guards. Waiting requests would hold them all, and slow every other load.
+        let api = self.api.load_full();
         if let Some(holder) = api.as_ref().filter(|api| !api.cx().region.health().is_follower()) {
             return Ok(holder.answer(head, payload.take()).await);
         }
-        Box::pin(self.relay()?.answer(Guard::into_inner(api), head, payload)).await
+        Box::pin(self.relay()?.answer(api, head, payload)).await
     }
 
     /// Notes the node that has relayed a request, if one has.

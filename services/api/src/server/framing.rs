@@ -23,6 +23,8 @@ pub(super) struct Framing {
     line: Vec<u8>,
     heads: u64,
     head_bytes: usize,
+    /// The length that the last head declares for its body.
+    declared_bytes: u64,
 }
 
 /// The part of a request to which the next bytes belong.
@@ -69,6 +71,11 @@ impl Framing {
     /// Returns the number of complete heads.
     pub(super) fn heads(&self) -> u64 {
         self.heads
+    }
+
+    /// Returns true if the last head declares the length of a body, and all of that has arrived.
+    pub(super) fn has_whole_body(&self) -> bool {
+        self.declared_bytes > 0 && self.body_left == 0
     }
 
     /// Returns the bytes since the last complete head that belong to no body.
@@ -158,10 +165,12 @@ impl Framing {
             }
             NextPart::Head(BodyFraming::Bytes(length)) => {
                 self.body_left = *length;
+                self.declared_bytes = *length;
                 self.next = NextPart::default();
                 true
             }
             NextPart::Head(BodyFraming::Chunks) => {
+                self.declared_bytes = 0;
                 self.next = NextPart::ChunkSize;
                 true
             }
@@ -238,6 +247,21 @@ mod tests {
             for (position, within) in within.into_iter().enumerate() {
                 assert_eq!(within, begin < position && position < end, "{request:?} at {position}");
             }
+        }
+    }
+
+    #[test]
+    fn a_body_is_whole_only_at_the_end_of_a_declared_length() {
+        let mut framing = Framing::default();
+        for (request, is_declared) in
+            REQUESTS.into_iter().zip([false, true, false, false, false, true])
+        {
+            let (start, end) = request.as_bytes().split_at(request.len() - 1);
+            let heads = framing.heads();
+            framing.advance(start);
+            assert!(!framing.has_whole_body() || framing.heads() == heads, "{request:?}");
+            framing.advance(end);
+            assert_eq!(framing.has_whole_body(), is_declared, "{request:?}");
         }
     }
 

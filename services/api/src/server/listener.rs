@@ -41,6 +41,7 @@ use crate::http::connections::{ClientConnection, Via};
 use crate::http::reply::ResponseHeaders;
 use crate::http::route::ListenerKind;
 use crate::http::upstream::Socket;
+use crate::request::body::await_decoding;
 
 /// The longest time for a TLS handshake, and for a request's head to arrive.
 pub(super) const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
@@ -275,11 +276,14 @@ async fn answer_http1(
     dispatchers: Rc<Arc<Dispatchers>>,
     mut request: Request,
 ) -> Result<HttpResponse, Infallible> {
-    let payload = request.take_payload();
+    let mut payload = request.take_payload();
     let Some((connection, progress)) = request.conn_data::<(Rc<ClientConnection>, Rc<Progress>)>()
     else {
         return Ok(HttpResponse::InternalServerError().finish());
     };
+    if progress.has_body() {
+        await_decoding(&mut payload).await;
+    }
     let head = RequestHead {
         connection,
         method: request.method(),

@@ -23,10 +23,19 @@ pub(super) struct Progress {
     pub(super) memory: Rc<ConnectionMemory>,
     /// The number of requests whose handlers have ended.
     pub(super) answered: Cell<u64>,
+    /// The number of the last request whose body has wholly arrived, if its head declares the length.
+    arrived: Cell<u64>,
     /// Set once the connection has left HTTP. It then has no heads.
     pub(super) is_upgraded: Cell<bool>,
     /// Set once the library has all of the last response, until the stream has closed its direction.
     pub(super) closes_after_flush: Cell<bool>,
+}
+
+impl Progress {
+    /// Returns true if the library is known to have read the whole body of the request that it has begun.
+    pub(super) fn has_body(&self) -> bool {
+        self.arrived.get() == self.answered.get() + 1
+    }
 }
 
 pub(super) struct Pipelining {
@@ -47,6 +56,7 @@ impl Pipelining {
         let progress = Progress {
             memory,
             answered: Cell::new(0),
+            arrived: Cell::new(0),
             is_upgraded: Cell::new(false),
             closes_after_flush: Cell::new(false),
         };
@@ -88,6 +98,9 @@ impl Pipelining {
             heads <= answered
                 || memory.try_hold(REQUEST_BYTES).map(|held| self.queued.push(held)).is_ok()
         });
+        if self.framing.has_whole_body() {
+            self.progress.arrived.set(self.framing.heads());
+        }
         let admitted_bytes = buffer.filled().len() - start - rest.len();
         if admitted_bytes > 0 && self.has_queue() {
             // A body must go on arriving: the library closes a connection that it answers within one.

@@ -5,6 +5,7 @@ mod definitions;
 mod ending;
 mod explain;
 mod jwt;
+mod kept;
 mod limits;
 mod login;
 mod pages;
@@ -61,6 +62,10 @@ impl Secured {
         assert_eq!((reply.status, reply.header("cache-control")), (201, Some("no-store")));
         let member = |name| reply.json()[name].as_str().unwrap().to_owned();
         (member("id"), member("token"))
+    }
+
+    async fn revoke(&self, id: &str) {
+        assert_eq!(self.root.send("DELETE", &format!("/v1/tokens/{id}"), "").await.status, 204);
     }
 
     /// Returns a client of the admin listener with a new token.

@@ -23,6 +23,8 @@ pub struct Secret {
     id: TokenId,
     /// This type compares in constant time, and reads and writes hexadecimal digits.
     bits: blake3::Hash,
+    /// The hash of `bits`. A connection checks its token for each request.
+    hash: blake3::Hash,
 }
 
 /// A region's knowledge of one token.
@@ -102,7 +104,7 @@ impl Secret {
 
     /// Makes a secret from random numbers.
     pub fn new(id: TokenId, bits: [u8; 32]) -> Self {
-        Self { id, bits: bits.into() }
+        Self { id, bits: bits.into(), hash: blake3::hash(&bits) }
     }
 
     /// Returns the token's id.
@@ -112,7 +114,7 @@ impl Secret {
 
     /// Returns the hash that regions keep.
     pub fn hash(&self) -> blake3::Hash {
-        blake3::hash(self.bits.as_bytes())
+        self.hash
     }
 
     /// Returns the text for the token's holder.
@@ -128,7 +130,7 @@ impl FromStr for Secret {
         let parts = text.strip_prefix(Self::PREFIX).and_then(|rest| rest.split_once('_'));
         let (id, bits) = parts.ok_or(TokenRefusal::Malformed)?;
         let bits = blake3::Hash::from_hex(bits).map_err(|_| TokenRefusal::Malformed)?;
-        Ok(Self { id: id.parse()?, bits })
+        Ok(Self::new(id.parse()?, bits.into()))
     }
 }
 

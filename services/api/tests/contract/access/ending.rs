@@ -32,10 +32,6 @@ impl Secured {
         (id, format!("Bearer {token}"))
     }
 
-    async fn revoke(&self, id: &str) {
-        assert_eq!(self.root.send("DELETE", &format!("/v1/tokens/{id}"), "").await.status, 204);
-    }
-
     /// Sends the start of a request. The listener's one worker has seen it at return.
     async fn begin(&self, address: SocketAddr, line: &str, rest: &str) -> TcpStream {
         let mut stream = TcpStream::connect(address).await.unwrap();

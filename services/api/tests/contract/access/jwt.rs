@@ -6,6 +6,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 use std::sync::{Arc, Mutex};
 use std::thread;
+use std::time::{Duration, UNIX_EPOCH};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
@@ -13,9 +14,11 @@ use futures_util::future::join_all;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING as ES256, EcdsaKeyPair, KeyPair as _};
 use serde_json::{Value, json};
-use tombolo_settings::KeySource;
+use tombolo_settings::{KeySource, Settings};
 
 use super::Secured;
+use super::kept::sleep_past;
+use crate::http2::offer_tls;
 use crate::support::refused;
 
 struct SigningKey(EcdsaKeyPair, &'static str);
@@ -81,12 +84,20 @@ fn publish(published: String) -> (KeySource, Arc<Mutex<String>>) {
 
 /// Starts a region and its provider.
 async fn start(published: String) -> (Secured, Arc<Mutex<String>>) {
+    start_with(published, |_| {}).await
+}
+
+async fn start_with(
+    published: String,
+    set: impl FnOnce(&mut Settings),
+) -> (Secured, Arc<Mutex<String>>) {
     let (source, published) = publish(published);
     let secured = Secured::start_with(|settings| {
         settings.jwt.jwks = source;
         settings.jwt.issuer = "idp".into();
         settings.jwt.audience = "tombolo".into();
         settings.jwt.key_prefix = "{sub}:".parse().unwrap();
+        set(settings);
     });
     (secured.await, published)
 }
@@ -149,6 +160,40 @@ async fn a_provider_may_come_up_late_and_rotate_its_keys() {
         assert!(list(key).await.status == 200 || list(key).await.status == 200);
     }
     assert_eq!(list(&old).await.status, 401);
+    secured.stop().await;
+}
+
+#[actix_rt::test]
+async fn a_jwt_of_a_withdrawn_key_does_nothing_more_on_its_connections() {
+    let [old, new] = ["old", "new"].map(SigningKey::new);
+    let authority = tempfile::tempdir().unwrap();
+    let (secured, published) = start_with(old.jwks(), |it| offer_tls(it, &authority)).await;
+    let jwt = old.sign(&json!({}));
+    let sets = secured.use_on_connections(&authority, &jwt).await.unwrap();
+    *published.lock().unwrap() = new.jwks();
+    // A JWT of the new key makes the region read the keys again.
+    let other = secured.anonymous().bearing(&new.sign(&json!({})));
+    assert_eq!(other.get("/v1/tables").await.status, 200);
+    secured.assert_ended(sets, &jwt).await;
+    secured.stop().await;
+}
+
+#[actix_rt::test]
+async fn an_expired_jwt_does_nothing_more_on_its_connections() {
+    let key = SigningKey::new("one");
+    let authority = tempfile::tempdir().unwrap();
+    let (secured, _) = start_with(key.jwks(), |it| offer_tls(it, &authority)).await;
+    // On a slow machine a JWT may expire before it is used. The next one lasts longer.
+    for lifetime_s in (1..).map(|nth| 1 << nth) {
+        let end_s = UNIX_EPOCH.elapsed().unwrap().as_secs() + lifetime_s;
+        let jwt = key.sign(&json!({"exp": end_s}));
+        if let Some(sets) = secured.use_on_connections(&authority, &jwt).await {
+            sleep_past(UNIX_EPOCH + Duration::from_secs(end_s)).await;
+            secured.assert_ended(sets, &jwt).await;
+            break;
+        }
+        assert!(lifetime_s < 30, "a valid JWT was refused");
+    }
     secured.stop().await;
 }
 
