@@ -1,14 +1,16 @@
-//! Measures the disk's sync latency and the space in use.
+//! Measures the disk's sync latency and the space in use, and slows a server's syncs.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use hdrhistogram::Histogram;
 
+use crate::binary::run_to_end;
 use crate::load;
 
 const PAGE_BYTES: usize = 4 << 10;
@@ -51,6 +53,19 @@ impl SyncProbe {
         self.next_page += 1;
         Ok(Instant::now())
     }
+}
+
+/// Returns the words that run a server whose syncs each take `delay` longer.
+///
+/// The server keeps its process id, and stops for no other system call.
+pub(crate) fn slow_launcher(delay: Duration) -> anyhow::Result<Vec<String>> {
+    run_to_end(Command::new("strace").arg("--version")).context("strace is needed")?;
+    let words = format!(
+        "strace --daemonize --follow-forks --seccomp-bpf --output=/dev/null --quiet=all --signal=none \
+         --trace=fsync,fdatasync --inject=fsync,fdatasync:delay_exit={}",
+        delay.as_micros()
+    );
+    Ok(words.split(' ').map(str::to_owned).collect())
 }
 
 /// Creates a durable file of zeros. Later writes change neither its length nor its extents, so fdatasync

@@ -35,6 +35,15 @@ pub(crate) struct Options {
     /// The number of items in the timed part.
     #[arg(long, default_value_t = 20_000, value_parser = value_parser!(u32).range(64..=1_000_000))]
     items: u32,
+    /// Puts the copies of both stores at the real distances of their regions, in the timed part.
+    #[arg(long)]
+    apart: bool,
+    /// Also times this binary, such as the packages' build.
+    #[arg(long, value_name = "FILE")]
+    other_build: Option<PathBuf>,
+    /// Also times regions whose syncs each take 1 ms longer. It needs strace.
+    #[arg(long)]
+    slow_disk: bool,
     /// Keeps callgrind's profile of each thread's long runs in this folder.
     #[arg(long, value_name = "DIR")]
     profiles: Option<PathBuf>,

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::num::NonZeroU64;
 use std::time::Duration;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, bail};
 use tombolo_causality::RegionId;
 use tombolo_harness::settings::start_relay;
 use tombolo_settings::places::{self, Place};
@@ -57,9 +57,24 @@ impl EmulatedWan {
         Ok(Self { wan: start_relay(cluster, plan)? })
     }
 
+    /// Links the first of these servers, each in its place, with all others.
+    pub(crate) fn around(servers: &[(&str, SocketAddr)]) -> anyhow::Result<Self> {
+        let [(first, address), others @ ..] = servers else { bail!("there is no server") };
+        let mut plan = WanPlan::new(SEED).place(first, *address);
+        for (other, address) in others {
+            plan = plan.place(other, *address).link(first, other, shape(first, other)?);
+        }
+        Ok(Self { wan: Wan::start(&plan)? })
+    }
+
+    /// Returns the address at which `from` reaches the server in `to`.
+    pub(crate) fn address(&self, from: &str, to: &str) -> anyhow::Result<SocketAddr> {
+        Ok(self.wan.address(from, to)?)
+    }
+
     /// Returns the address at which `from` reaches the probe listener in `to`.
     pub(crate) fn probe_address(&self, from: &str, to: &str) -> anyhow::Result<SocketAddr> {
-        Ok(self.wan.address(from, &probe_place(to))?)
+        self.address(from, &probe_place(to))
     }
 
     /// Returns the TCP payload bytes exchanged by two regions, in both directions.

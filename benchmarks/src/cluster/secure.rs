@@ -9,7 +9,7 @@ use tombolo_harness::settings::cluster_settings;
 use tombolo_harness::{ProcessSession, free_address, loopback};
 use tombolo_settings::{Settings, TlsMode, TlsSettings};
 
-use super::{BenchCluster, BenchRegion};
+use super::{BenchCluster, BenchRegion, EmulatedWan, NetworkOptions};
 use crate::http::{self, ClientCredentials};
 use crate::run::BenchSite;
 
@@ -20,14 +20,35 @@ impl BenchCluster {
         names: &[&str],
         adjust: impl Fn(&mut Settings),
     ) -> anyhow::Result<(Self, ClientCredentials)> {
+        let prepare = |all: &mut [Settings]| {
+            all.iter_mut().for_each(adjust);
+            Ok(())
+        };
+        let (cluster, credentials, ()) = Self::start_secure_with(site, names, prepare).await?;
+        Ok((cluster, credentials))
+    }
+
+    /// Does the same, with the real latencies between the places in `names`.
+    pub(crate) async fn start_secure_apart(
+        site: &BenchSite,
+        names: &[&str],
+    ) -> anyhow::Result<(Self, ClientCredentials, EmulatedWan)> {
+        let prepare = |all: &mut [Settings]| EmulatedWan::between(all, NetworkOptions::default());
+        Self::start_secure_with(site, names, prepare).await
+    }
+
+    async fn start_secure_with<T>(
+        site: &BenchSite,
+        names: &[&str],
+        prepare: impl FnOnce(&mut [Settings]) -> anyhow::Result<T>,
+    ) -> anyhow::Result<(Self, ClientCredentials, T)> {
         let site = &site.nested()?;
         let tombolo = |arguments: &[&str]| output_of(site, arguments);
         tombolo(&["certs", "init"])?;
         let file = |name: &str| site.folder().join("certs").join(name);
         let anonymous = ClientCredentials::trusting(&file("ca.pem"));
-        let all = cluster_settings(names, site.folder(), free_address);
-        let mut regions = Vec::new();
-        for (name, mut settings) in names.iter().zip(all) {
+        let mut all = cluster_settings(names, site.folder(), free_address);
+        for (name, settings) in names.iter().zip(&mut all) {
             tombolo(&["certs", "issue", name])?;
             settings.security.tokens = true;
             settings.tls = TlsSettings {
@@ -39,9 +60,10 @@ impl BenchCluster {
                 key_file: Some(file(&format!("{name}.key"))),
                 ..TlsSettings::default()
             };
-            adjust(&mut settings);
-            regions.push(BenchRegion::start(site, settings, ProcessSession::Shared)?);
         }
+        let prepared = prepare(&mut all)?;
+        let start = |settings| BenchRegion::start(site, settings, ProcessSession::Shared);
+        let regions = all.into_iter().map(start).collect::<anyhow::Result<Vec<_>>>()?;
         let admin = regions.first().context("the cluster has no regions")?.admin;
         let (cluster, token) = Self::sign_in(site, regions, &anonymous).await?;
         let operator = anonymous.with_token(&token);
@@ -49,7 +71,7 @@ impl BenchCluster {
         let new = json!({ "name": "load", "scopes": ["read", "write"] }).to_string();
         let created = http::call_as(&operator, admin, "POST", "/v1/tokens", Some(&new)).await?;
         let token = created["token"].as_str().context("the response has no token")?;
-        Ok((cluster, anonymous.with_token(token)))
+        Ok((cluster, anonymous.with_token(token), prepared))
     }
 
     /// Starts regions that require tokens, in plain text. Creates no table, and returns a token that may do everything.

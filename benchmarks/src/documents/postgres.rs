@@ -1,5 +1,6 @@
 //! Runs PostgreSQL with TLS, an indexed table of orders, a table of idempotency keys, and two logical subscribers.
 
+use std::array::from_fn;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -11,10 +12,11 @@ use tombolo_harness::postgres::Server;
 use tombolo_settings::TlsSettings;
 
 use super::times::{CpuTimes, TimedStore};
-use crate::cluster::{tree_cpu, wait_tree_idle};
+use crate::cluster::{EmulatedWan, tree_cpu, wait_tree_idle};
 use crate::http::ClientCredentials;
 use crate::load::order::STATUSES;
 use crate::load::{KeyNumber, StoreProtocol, WriteNumber};
+use crate::pair::REGIONS;
 use crate::peers::POSTGRES_TABLE;
 
 const INDEX: &str = "CREATE INDEX by_status ON bench ((value->>'status'))";
@@ -27,17 +29,23 @@ pub(super) struct OrderDatabases {
     /// The primary, and then its subscribers.
     servers: [Server; 3],
     credentials: ClientCredentials,
+    /// The relay to the subscribers, if they are apart.
+    _distance: Option<EmulatedWan>,
 }
 
 impl OrderDatabases {
     /// Starts the servers below `folder`. The primary uses a region's certificate.
-    pub(super) fn start(folder: &Path, tls: &TlsSettings) -> anyhow::Result<Self> {
+    ///
+    /// If they are `apart`, they have the distances of Tombolo's regions.
+    pub(super) fn start(folder: &Path, tls: &TlsSettings, apart: bool) -> anyhow::Result<Self> {
         let (Some(ca), Some(certificate), Some(key)) =
             (&tls.ca_file, &tls.cert_file, &tls.key_file)
         else {
             bail!("the region has no certificate");
         };
         let mut servers = [empty(folder)?, empty(folder)?, empty(folder)?];
+        let places = from_fn::<_, 3, _>(|nth| (REGIONS[nth], loopback(servers[nth].port())));
+        let distance = apart.then(|| EmulatedWan::around(&places)).transpose()?;
         let [primary, subscribers @ ..] = &mut servers;
         primary.write("server.crt", &fs::read(certificate)?)?;
         primary.write("server.key", &fs::read(key)?)?;
@@ -45,14 +53,18 @@ impl OrderDatabases {
         primary.configure("ssl = on\nwal_level = logical")?;
         primary.start()?;
         primary.query("CREATE PUBLICATION orders FOR TABLE bench, requests")?;
-        let url = primary.url();
         for (nth, subscriber) in subscribers.iter().enumerate() {
+            let address = match &distance {
+                Some(distance) => distance.address(REGIONS[nth + 1], REGIONS[0])?,
+                None => loopback(primary.port()),
+            };
+            let url = format!("postgres://postgres@{address}/postgres");
             subscriber.query(&format!(
                 "CREATE SUBSCRIPTION orders_{nth} CONNECTION '{url}?sslmode=require' \
                  PUBLICATION orders WITH (copy_data = false)"
             ))?;
         }
-        Ok(Self { servers, credentials: ClientCredentials::trusting(ca) })
+        Ok(Self { servers, credentials: ClientCredentials::trusting(ca), _distance: distance })
     }
 
     /// Fails unless all servers hold the same orders, and each index finds all `items` by their status.

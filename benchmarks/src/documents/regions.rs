@@ -12,7 +12,7 @@ use tombolo_settings::Settings;
 
 use super::times::{CpuTimes, TimedStore};
 use super::{OTHER_THREADS, group_of};
-use crate::cluster::{BenchCluster, BenchRegion, ThreadUsage, retry};
+use crate::cluster::{BenchCluster, BenchRegion, EmulatedWan, ThreadUsage, retry};
 use crate::http::{self, ClientCredentials};
 use crate::load::order::STATUSES;
 use crate::load::{KeyNumber, StoreProtocol, TABLE_PATH, WriteNumber};
@@ -27,6 +27,8 @@ pub(super) struct OrderRegions {
     pub(super) cluster: BenchCluster,
     /// The application's credentials.
     credentials: ClientCredentials,
+    /// The relay between the regions, if they are apart.
+    _distance: Option<EmulatedWan>,
 }
 
 impl OrderRegions {
@@ -35,13 +37,24 @@ impl OrderRegions {
         adjust: impl Fn(&mut Settings),
     ) -> anyhow::Result<Self> {
         let (cluster, credentials) = BenchCluster::start_secure(site, &REGIONS, adjust).await?;
+        Self { cluster, credentials, _distance: None }.with_table().await
+    }
+
+    /// Starts the regions at their real distances.
+    pub(super) async fn start_apart(site: &BenchSite) -> anyhow::Result<Self> {
+        let (cluster, credentials, wan) = BenchCluster::start_secure_apart(site, &REGIONS).await?;
+        Self { cluster, credentials, _distance: Some(wan) }.with_table().await
+    }
+
+    async fn with_table(self) -> anyhow::Result<Self> {
+        let cluster = &self.cluster;
         let indexes = json!({ "by_status": { "fields": ["/status"] } });
         let table = json!({ "type": "document", "indexes": indexes });
         // Regions under valgrind can be too slow to confirm the first attempt.
         retry(RETRY_INTERVAL, CONVERGENCE_TIMEOUT, || cluster.define_with(TABLE_PATH, &table))
             .await?;
         cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
-        Ok(Self { cluster, credentials })
+        Ok(self)
     }
 
     pub(super) fn writer(&self) -> &BenchRegion {

@@ -11,11 +11,13 @@ use anyhow::Context as _;
 use super::postgres::OrderDatabases;
 use super::regions::OrderRegions;
 use super::{LEADER, Options, THREAD_GROUPS};
+use crate::binary::Binary;
 use crate::cluster::poll;
+use crate::disk::slow_launcher;
 use crate::load::{BenchLoad, KeyNumber, LoadLength, StoreProtocol, WriteNumber, order};
 use crate::report::GoalThreshold::AtMost;
 use crate::report::{Percentiles, ReportTable, median, progress, quotient};
-use crate::run::BenchRun;
+use crate::run::{BenchRun, BenchSite};
 
 const FULL_LOAD: &str = "full load";
 const PACED: &str = "500 a second";
@@ -23,6 +25,7 @@ const PACED_PER_SECOND: u32 = 500;
 const PACED_CONNECTIONS: u32 = 16;
 /// PostgreSQL plans a prepared statement anew for its first five executions.
 const WARM_UP_WRITES_PER_CONNECTION: u32 = 8;
+const SYNC_DELAY: Duration = Duration::from_millis(1);
 const REST_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// A store with three copies, of which one takes the writes.
@@ -69,12 +72,24 @@ struct RateFigures {
 }
 
 pub(super) async fn measure(run: &mut BenchRun, options: &Options) -> anyhow::Result<()> {
-    let Options { seconds, rounds, items, .. } = *options;
-    let regions = OrderRegions::start(&run.site, |_| {}).await?;
-    let databases = OrderDatabases::start(run.site.folder(), &regions.writer().settings.tls)?;
+    let Options { seconds, rounds, items, apart, .. } = *options;
+    let setups = setups(&run.site, options)?;
+    let names: Vec<_> = setups.iter().map(|(name, _)| *name).collect();
     progress(&format!("loading {items} orders"));
-    fill(&regions, items).await.context("Tombolo")?;
-    regions.suspend();
+    let mut clusters = Vec::new();
+    for (_, site) in &setups {
+        let regions = if apart {
+            OrderRegions::start_apart(site).await?
+        } else {
+            OrderRegions::start(site, |_| {}).await?
+        };
+        fill(&regions, items).await.context("Tombolo")?;
+        regions.suspend();
+        clusters.push(regions);
+    }
+    let regions = &clusters[0];
+    let databases =
+        OrderDatabases::start(run.site.folder(), &regions.writer().settings.tls, apart)?;
     fill(&databases, items).await.context("PostgreSQL")?;
     run.report.surroundings.sample().await?;
 
@@ -87,16 +102,17 @@ pub(super) async fn measure(run: &mut BenchRun, options: &Options) -> anyhow::Re
             // A turn has a warm-up and a load.
             trial += 2;
             let load = BenchLoad { trial, ..load };
-            if side == 1 {
+            let Some(regions) = clusters.get(side) else {
                 return turn(&databases, load).await.context("PostgreSQL");
-            }
+            };
             regions.resume().await?;
-            let figures = turn(&regions, load).await.context("Tombolo");
+            let figures = turn(regions, load).await.context("Tombolo");
             regions.suspend();
             figures
         };
-        let rounds = run.report.surroundings.rounds(rate, rounds, 2, take_turn).await?;
-        let (ours, theirs) = rounds.iter().map(|round| (round[0], round[1])).unzip();
+        let sides = clusters.len() + 1;
+        let rounds = run.report.surroundings.rounds(rate, rounds, sides, take_turn).await?;
+        let (ours, theirs) = rounds.iter().map(|round| (round[0], round[sides - 1])).unzip();
         let figures = RateFigures { ours, theirs };
         let text = format!(
             "Orders of {} bytes over {items} items, from {} connections. CPU times are means of the \
@@ -105,6 +121,10 @@ pub(super) async fn measure(run: &mut BenchRun, options: &Options) -> anyhow::Re
             load.connections
         );
         run.report.push(&format!("Writes at {rate}"), &text, figures.table(rate));
+        if names.len() > 1 {
+            let table = setups_table(rate, &names, &rounds);
+            run.report.push(&format!("Other setups at {rate}"), "Medians of the rounds.", table);
+        }
         let goal = format!("CPU of all three ÷ PostgreSQL's, {rate}");
         run.report.add_median_goal(&goal, AtMost(ratio_max), &figures.ratios());
         if rate == FULL_LOAD {
@@ -112,9 +132,48 @@ pub(super) async fn measure(run: &mut BenchRun, options: &Options) -> anyhow::Re
             run.report.add_median_goal("CPU of the leader at full load, µs", AtMost(35.0), &leader);
         }
     }
-    regions.resume().await?;
-    regions.check_copies(items).await?;
+    for regions in &clusters {
+        regions.resume().await?;
+        regions.check_copies(items).await?;
+    }
     databases.check_copies(items)
+}
+
+/// Returns the ways in which Tombolo runs, with their names. The first is the usual one.
+fn setups(site: &BenchSite, options: &Options) -> anyhow::Result<Vec<(&'static str, BenchSite)>> {
+    let mut setups = vec![("this binary", site.clone())];
+    if let Some(file) = &options.other_build {
+        let mut other = site.clone();
+        other.binary = Binary::find(Some(file))?.into();
+        setups.push(("the other build", other));
+    }
+    if options.slow_disk {
+        let mut slow = site.clone();
+        slow.launcher = slow_launcher(SYNC_DELAY)?;
+        setups.push(("a slow disk", slow));
+    }
+    Ok(setups)
+}
+
+/// Gives each setup one row. Each round has the setups' turns, and then PostgreSQL's.
+fn setups_table(rate: &str, names: &[&str], rounds: &[Vec<TurnFigures>]) -> ReportTable {
+    let columns =
+        [("writes/s", 0), ("p50 ms", 2), ("p99 ms", 2), ("cpu µs", 0), ("÷ this binary", 2)];
+    let mut table = ReportTable::new("", columns);
+    for (side, name) in names.iter().enumerate() {
+        let of =
+            |figure: fn(&TurnFigures) -> f64| median(rounds.iter().map(|it| figure(&it[side])));
+        let ratios = rounds.iter().map(|it| it[side].cpu_us.all_three() / it[0].cpu_us.all_three());
+        let row = [
+            of(|turn| turn.per_second),
+            of(|turn| turn.p50_ms),
+            of(|turn| turn.p99_ms),
+            of(|turn| turn.cpu_us.all_three()),
+            median(ratios),
+        ];
+        table.push(format!("{rate}: {name}"), row);
+    }
+    table
 }
 
 async fn fill(store: &impl TimedStore, items: u32) -> anyhow::Result<()> {
@@ -228,5 +287,17 @@ mod tests {
         assert_eq!(row("leader"), ["30", ""]);
         assert_eq!(row("each peer"), ["50", "50"]);
         assert_eq!(row("all three ÷ PostgreSQL"), ["0.40", ""]);
+    }
+
+    #[test]
+    fn each_setup_is_divided_by_the_first_within_each_round() {
+        let turn = |writer| {
+            let cpu_us = CpuTimes { servers: [writer, 0.0, 0.0], ..CpuTimes::default() };
+            TurnFigures { cpu_us, ..TurnFigures::default() }
+        };
+        let rounds = [[100.0, 80.0, 1.0], [200.0, 100.0, 1.0], [400.0, 360.0, 1.0]];
+        let table = setups_table(PACED, &["one", "other"], &rounds.map(|it| it.map(turn).into()));
+        let cells = table.cells(&["500 a second: other"], &["cpu µs", "÷ this binary"]);
+        assert_eq!(cells.unwrap(), ["100", "0.80"]);
     }
 }
