@@ -18,7 +18,8 @@ const MS: Duration = Duration::from_millis(1);
 const SAMPLES: u32 = 50;
 
 async fn put(region: &Region, table: &str, w: Option<usize>) -> Dot {
-    let (table, key) = (table.to_owned(), Key::new("k").unwrap());
+    let table = table.to_owned();
+    let key = Key::new("k").unwrap();
     let operation = Operation::Put(1.into());
     let write = ItemWrite { table, key, operation, condition: None, ttl: Ttl::Unnamed };
     let mut options = WriteOptions::default();

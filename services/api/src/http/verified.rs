@@ -1,6 +1,6 @@
 //! A connection keeps the last credential that it has verified, so that its next request need not parse or hash it.
 //!
-//! What is kept never stands for the credential alone. Each use checks it against the present tokens or keys, and the time.
+//! Each use still checks it against the time, and against the present tokens or keys.
 
 use core::fmt;
 use std::sync::Weak;

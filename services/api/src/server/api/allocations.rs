@@ -41,7 +41,8 @@ impl Application {
         };
         let disk = Arc::new(RealDisk::open(directory).unwrap());
         let region = Box::pin(Region::start_on(disk, settings)).await.unwrap();
-        let (name, limits) = ("shop".to_owned(), RequestLimits::default());
+        let name = "shop".to_owned();
+        let limits = RequestLimits::default();
         let new = NewToken { name, grants: Grants::ALL, limits, lifetime: None };
         let token = region.access().create_token(new).await.unwrap().reveal();
         let mut application = Self {
@@ -68,7 +69,8 @@ impl Application {
     /// Sends a request in the session of the earlier ones. Returns the allocations that its answer has taken.
     fn send(&mut self, system: &actix_rt::SystemRunner, line: &str, body: &'static str) -> u64 {
         let (method, uri) = line.split_once(' ').unwrap();
-        let (method, uri) = (&method.parse().unwrap(), &uri.parse().unwrap());
+        let method = &method.parse().unwrap();
+        let uri = &uri.parse().unwrap();
         self.set("content-length", &body.len().to_string());
         let (_, mut payload) = h1::Payload::create(true);
         payload.unread_data(body.into());

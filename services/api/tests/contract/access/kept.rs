@@ -132,7 +132,8 @@ async fn an_expired_token_does_nothing_more_on_its_connections() {
     let (secured, authority) = start().await;
     // On a slow machine a token may expire before it is used. The next one lasts longer.
     for lifetime in (0..).map(|nth| Duration::from_secs(1 << nth)) {
-        let (name, limits) = ("short".to_owned(), RequestLimits::default());
+        let name = "short".to_owned();
+        let limits = RequestLimits::default();
         let new = NewToken { name, grants: Grants::ALL, limits, lifetime: Some(lifetime) };
         let access = secured.running.default_region().access();
         let token = access.create_token(new).await.unwrap().reveal();
