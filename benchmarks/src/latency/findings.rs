@@ -13,8 +13,6 @@ use crate::report::{BenchReport, GoalThreshold, Percentiles, ReportTable, quotie
 const GOAL_LINKS: usize = 6;
 /// A quarter of the shortest one-way delay. Changes gather for a tenth of it on average.
 const BEYOND_P50_MS: f64 = 8.8;
-/// A change may gather for half of this.
-const BEYOND_P99_MS: f64 = 20.0;
 const PERCENTILES: [&str; 5] = ["p50", "p90", "p99", "p99.9", "max"];
 
 /// All times, in nanoseconds.
@@ -89,7 +87,7 @@ impl LatencyResults {
             let [p50, _, p99, ..] = in_ms(&self.beyond).map(|ms| is_measured.then_some(ms));
             let name = "acknowledged → readable elsewhere, beyond the one-way delay, ms";
             report.add_goal(&format!("{name}: p50"), GoalThreshold::AtMost(BEYOND_P50_MS), p50);
-            report.add_goal(&format!("{name}: p99"), GoalThreshold::AtMost(BEYOND_P99_MS), p99);
+            report.add_goal(&format!("{name}: p99"), GoalThreshold::AtMost(10.0), p99);
         }
     }
 }
