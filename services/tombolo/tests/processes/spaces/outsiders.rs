@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use rustix::process::Signal;
 use serde_json::json;
 use tombolo_protocol::{Preamble, TunnelClient, TunnelKind, TunnelMark};
 use tombolo_replication::space::SpaceId;
@@ -191,7 +190,8 @@ fn an_outsider_goes_to_the_next_member_and_repeats_no_write() {
     cluster.wan().heal_one_way("a", "c").unwrap();
     await_member(&outsider, "a");
 
-    a.process().signal(Signal::STOP);
+    a.process().suspend();
+    // This read waits until the outsider finds `a` silent. So the next write takes no old tunnel to `a`.
     assert_eq!(outsider.value("t", "k"), 1);
     cluster.at_mut("a").kill();
     outsider.increment("t", "k", 1);
