@@ -152,7 +152,7 @@ benchmarks! {
     Reactions(reactions::Options),
     /// Runs the benchmarks that have goals, and fails unless every goal is met.
     Ratios(ratios::Options),
-    /// Runs the benchmarks whose figures are published, and writes those into both READMEs.
+    /// Measures one part of the published figures, and writes those into the READMEs.
     Publish(publish::Options),
 }
 

@@ -1,68 +1,31 @@
-//! The `publish` benchmark measures everything that the documents quote, and rewrites their figures.
+//! The `publish` benchmark measures one [part](parts) of what the documents quote, and rewrites its figures.
 //!
-//! All figures then come from one run of one binary. Only the text between two marks changes.
+//! They then come from one run of one binary. Only the text between that part's marks changes.
 
+mod parts;
 mod template;
 
 use std::fs;
 use std::path::PathBuf;
+use std::time::Instant;
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use serde::Serialize;
 
+use self::parts::PublishedPage;
+pub(crate) use self::parts::PublishedPart;
 use crate::binary::{target_dir, workspace};
 use crate::ratios;
 use crate::report::{BenchReport, progress, write_file};
 use crate::run::{BenchRun, Benchmark};
 
-/// The command lines to run. The longest benchmarks get less than their default sizes.
-pub(crate) const RUNS: [&str; 31] = [
-    "documents --seconds 3 --rounds 4",
-    "write --connections 1,64 --seconds 3 --rounds 6",
-    "peers --rounds 4",
-    "redis",
-    "heal",
-    "latency",
-    "wire --rounds 6",
-    "security",
-    "archive",
-    "reactions",
-    "batches",
-    "scans",
-    "idle",
-    "workloads --items 20000 --seconds 2 --rounds 3",
-    "filters --rounds 5",
-    "sets",
-    "growth --items 10000,1000000,10000000 --updates 3 --rounds 6 --only-goals",
-    "growth --items 100000000",
-    "strategies",
-    "spaces --rounds 3",
-    "devices",
-    "application --expired 1000000 --rounds 3",
-    "collections --rounds 3 --connections 16",
-    "keys --writes 2000000 --seconds 5 --rounds 4",
-    "join --items 2000000",
-    "database --items 2000000 --seconds 5",
-    "endurance --minutes 15",
-    "endurance --user shop --shop-rate 500 --minutes 2",
-    "endurance --user cache --cache-rate 2500 --minutes 2",
-    "endurance --user notes --devices 1000 --minutes 2",
-    "instructions",
-];
-
-/// Each page, with the template of the text between its marks.
-const PAGES: [(&str, &str); 2] = [
-    ("benchmarks/README.md", "benchmarks/src/publish/results.txt"),
-    ("README.md", "benchmarks/src/publish/headline.txt"),
-];
-
-const BEGIN: &str = "<!-- The benchmark `publish` writes from here. -->\n";
-const END: &str = "<!-- The benchmark `publish` writes up to here. -->\n";
-
 /// The options of `publish`.
 #[derive(Debug, Args, Serialize)]
 pub(crate) struct Options {
+    /// The figures to measure and rewrite.
+    #[arg(default_value = "main")]
+    part: PublishedPart,
     /// Measures nothing, and publishes these JSON reports of one binary.
     #[arg(long, value_name = "FILE", num_args = 1..)]
     from: Vec<PathBuf>,
@@ -79,10 +42,10 @@ impl Benchmark for Options {
             reports = self.run_all(run).await?;
         }
         check(&reports)?;
-        for (page, template) in PAGES {
-            let text = replace(&read(page)?, &template::fill(&read(template)?, &reports)?);
-            let text = text.with_context(|| format!("{page} lacks its marks"))?;
-            write_file(&workspace().join(page), &text)?;
+        for page in self.part.pages() {
+            let text = replace(&read(page.file)?, self.part, &fill(&page, &reports)?);
+            let text = text.with_context(|| format!("{} lacks its marks", page.file))?;
+            write_file(&workspace().join(page.file), &text)?;
         }
         Ok(())
     }
@@ -91,10 +54,13 @@ impl Benchmark for Options {
 impl Options {
     /// Runs each line. A fault is shown at once, but does not waste the other benchmarks' time.
     async fn run_all(&self, run: &BenchRun) -> anyhow::Result<Vec<BenchReport>> {
+        let lines = self.part.runs();
+        let began = Instant::now();
         let mut reports = Vec::new();
-        for (nth, line) in RUNS.into_iter().enumerate() {
-            progress(&format!("== {line}"));
-            let file = format!("benchmarks/publish-{nth:02}-{}.json", line.replace(' ', ""));
+        for (nth, line) in lines.iter().enumerate() {
+            let elapsed_s = began.elapsed().as_secs();
+            progress(&format!("== {} of {}, after {elapsed_s} s: {line}", nth + 1, lines.len()));
+            let file = format!("benchmarks/publish-{}.json", line.replace([' ', '/'], ""));
             let file = target_dir()?.join(file);
             let report = match BenchReport::read(&file) {
                 Ok(kept) if self.resume && check(&[run.report.clone(), kept.clone()]).is_ok() => {
@@ -105,15 +71,17 @@ impl Options {
             report.write(Some(&file))?;
             let name = report.benchmark.clone();
             reports.push(report);
-            if !RUNS[nth + 1..].iter().any(|line| line.starts_with(&name)) {
+            if !lines[nth + 1..].iter().any(|line| line.starts_with(&name)) {
                 let mut own = reports.clone();
                 own.retain(|report| report.benchmark == name);
-                let try_page = |(_, template)| template::fill(&read(template)?, &own).map(drop);
-                if let Err(error) = check(&own).and(PAGES.into_iter().try_for_each(try_page)) {
+                let try_page = |page| fill(page, &own).map(drop);
+                if let Err(error) = check(&own).and(self.part.pages().iter().try_for_each(try_page))
+                {
                     progress(&format!("CANNOT PUBLISH: {error:#}"));
                 }
             }
         }
+        progress(&format!("== all have ended after {} s", began.elapsed().as_secs()));
         Ok(reports)
     }
 }
@@ -122,11 +90,16 @@ fn read(file: &str) -> anyhow::Result<String> {
     fs::read_to_string(workspace().join(file)).with_context(|| format!("cannot read {file}"))
 }
 
-/// Puts `figures` between the marks of `page`.
-fn replace(page: &str, figures: &str) -> Option<String> {
-    let (before, rest) = page.split_once(BEGIN)?;
-    let (_, after) = rest.split_once(END)?;
-    Some(format!("{before}{BEGIN}\n{figures}\n{END}{after}"))
+fn fill(page: &PublishedPage, reports: &[BenchReport]) -> anyhow::Result<String> {
+    template::fill(&read(&page.template)?, reports)
+}
+
+/// Puts `figures` between the marks of `part`.
+fn replace(page: &str, part: PublishedPart, figures: &str) -> Option<String> {
+    let [begin, end] = part.marks();
+    let (before, rest) = page.split_once(&begin)?;
+    let (_, after) = rest.split_once(&end)?;
+    Some(format!("{before}{begin}\n{figures}\n{end}{after}"))
 }
 
 /// Refuses reports that would put a wrong figure, or two values of one figure, on a page.
@@ -149,15 +122,20 @@ fn check(reports: &[BenchReport]) -> anyhow::Result<()> {
 mod tests {
     use std::path::Path;
 
+    use clap::ValueEnum as _;
+
     use super::*;
     use crate::binary::{self, Binary};
     use crate::machine::RunMetadata;
 
     #[test]
-    fn only_the_text_between_the_marks_is_replaced() {
-        let page = format!("a\n{BEGIN}old\n{END}b\n");
-        assert_eq!(replace(&page, "new\n").unwrap(), format!("a\n{BEGIN}\nnew\n\n{END}b\n"));
-        assert_eq!(replace(&page.replace(END, ""), "new\n"), None);
+    fn only_the_text_between_the_marks_of_one_part_is_replaced() {
+        let other = PublishedPart::Main.marks().join("kept\n");
+        let [begin, end] = PublishedPart::Large.marks();
+        let page = format!("{other}{begin}old\n{end}b\n");
+        let replaced = |page| replace(page, PublishedPart::Large, "new\n");
+        assert_eq!(replaced(&page).unwrap(), format!("{other}{begin}\nnew\n\n{end}b\n"));
+        assert_eq!(replaced(&page.replace(&end, "")), None);
     }
 
     #[test]
@@ -172,20 +150,26 @@ mod tests {
         assert!(refusal(failed).contains("failed"));
     }
 
-    fn published(page: &str) -> String {
-        read(page).unwrap().split_once(BEGIN).unwrap().1.split_once(END).unwrap().0.to_owned()
+    fn published(page: &str, part: PublishedPart) -> String {
+        let [begin, end] = part.marks();
+        read(page).unwrap().split_once(&begin).unwrap().1.split_once(&end).unwrap().0.to_owned()
+    }
+
+    fn all_pages() -> impl Iterator<Item = (PublishedPart, PublishedPage)> {
+        let parts = PublishedPart::value_variants().iter();
+        parts.flat_map(|&part| part.pages().into_iter().map(move |page| (part, page)))
     }
 
     /// The next run would undo an edit that is made to a page alone.
     #[test]
     fn each_page_has_the_text_of_its_template() {
-        for (page, template) in PAGES {
-            let text = published(page);
+        for (part, PublishedPage { file, template }) in all_pages() {
+            let text = published(file, part);
             let mut rest = text.as_str();
-            for fixed in read(template).unwrap().split(['{', '}']).step_by(2) {
-                rest = rest.split_once(fixed).unwrap_or_else(|| panic!("{page}: {fixed}")).1;
+            for fixed in read(&template).unwrap().split(['{', '}']).step_by(2) {
+                rest = rest.split_once(fixed).unwrap_or_else(|| panic!("{template}: {fixed}")).1;
             }
-            assert_eq!(rest.trim(), "", "{page}");
+            assert_eq!(rest.trim(), "", "{template}");
         }
     }
 
@@ -196,10 +180,14 @@ mod tests {
         let root = workspace().join("benchmarks");
         let top = || ["src", "devices/src"].into_iter().flat_map(|folder| list(root.join(folder)));
         let files: Vec<_> = top().chain(top().flat_map(list)).collect();
-        let templates = PAGES.map(|page| read(page.1).unwrap()).concat();
-        let placeholders = templates.split(['{', '}']).skip(1).step_by(2);
-        for (benchmark, names) in placeholders.filter_map(|text| text.split_once("; ")) {
-            assert!(RUNS.iter().any(|line| line.starts_with(benchmark)), "{benchmark}");
+        let templates: Vec<_> =
+            all_pages().map(|(part, page)| (part, read(&page.template).unwrap())).collect();
+        let placeholders = templates.iter().flat_map(|(part, template)| {
+            let texts = template.split(['{', '}']).skip(1).step_by(2);
+            texts.filter_map(move |text| Some((part, text.split_once("; ")?)))
+        });
+        for (part, (benchmark, names)) in placeholders {
+            assert!(part.runs().iter().any(|line| line.starts_with(benchmark)), "{benchmark}");
             let module = benchmark.split(' ').next().unwrap().replace("redis", "commands");
             let own = files.iter().filter(|file| {
                 file.strip_prefix(&root).unwrap().to_string_lossy().contains(&module)
@@ -219,9 +207,9 @@ mod tests {
             let words = text.split_whitespace().map(|word| word.trim_end_matches('.').to_owned());
             words.filter(|word| word.starts_with(|c: char| c.is_ascii_digit())).collect::<Vec<_>>()
         };
-        let headline = figures(&published("README.md"));
+        let headline = figures(&published("README.md", PublishedPart::Main));
         let strategies = read("benchmarks/STRATEGIES.md").unwrap();
-        let all = figures(&(published("benchmarks/README.md") + &strategies));
+        let all = figures(&(published("benchmarks/README.md", PublishedPart::Main) + &strategies));
         assert!(headline.len() > 6, "{headline:?}");
         for figure in headline {
             assert!(all.contains(&figure), "{figure}");

@@ -25,7 +25,7 @@ const RUNS: [&str; 28] = [
     WRITE,
     LATENCY,
     REDIS,
-    "documents --parts times",
+    "documents --parts times --apart",
     "heal",
     "strategies --only-goals",
     "reactions",
@@ -140,14 +140,18 @@ fn conclude(goals: &[PerformanceGoal], failures: &[String]) -> anyhow::Result<()
 
 #[cfg(test)]
 mod tests {
+    use clap::ValueEnum as _;
+
     use super::*;
+    use crate::publish::PublishedPart;
     use crate::report::GoalThreshold;
 
     #[test]
     fn all_that_is_run_can_be_run_by_hand() {
         let script = include_str!("../../ops/build").split_once("TRAINING=(").unwrap().1;
         let training = script.split_once(')').unwrap().0.split('\'').skip(1).step_by(2);
-        for line in RUNS.into_iter().chain(SCALE).chain(crate::publish::RUNS).chain(training) {
+        let published = PublishedPart::value_variants().iter().flat_map(|part| part.runs());
+        for line in RUNS.into_iter().chain(SCALE).chain(published.copied()).chain(training) {
             let words = ["ratios"].into_iter().chain(line.split(' '));
             let parsed = BenchCli::try_parse_from(words).map(|cli| cli.action);
             assert!(matches!(parsed, Ok(BenchAction::Measure(_))), "{line}: {parsed:?}");

@@ -157,19 +157,23 @@ fn setups(site: &BenchSite, options: &Options) -> anyhow::Result<Vec<(&'static s
 
 /// Gives each setup one row. Each round has the setups' turns, and then PostgreSQL's.
 fn setups_table(rate: &str, names: &[&str], rounds: &[Vec<TurnFigures>]) -> ReportTable {
-    let columns =
-        [("writes/s", 0), ("p50 ms", 2), ("p99 ms", 2), ("cpu µs", 0), ("÷ this binary", 2)];
-    let mut table = ReportTable::new("", columns);
+    let figures = [("writes/s", 0), ("p50 ms", 2), ("p99 ms", 2), ("cpu µs", 0)];
+    let ratios = [("÷ this binary", 2), ("÷ PostgreSQL", 2)];
+    let mut table = ReportTable::new("", figures.into_iter().chain(ratios));
     for (side, name) in names.iter().enumerate() {
         let of =
             |figure: fn(&TurnFigures) -> f64| median(rounds.iter().map(|it| figure(&it[side])));
-        let ratios = rounds.iter().map(|it| it[side].cpu_us.all_three() / it[0].cpu_us.all_three());
+        let divided_by = |other: usize| {
+            let rounds = rounds.iter();
+            median(rounds.map(|it| it[side].cpu_us.all_three() / it[other].cpu_us.all_three()))
+        };
         let row = [
             of(|turn| turn.per_second),
             of(|turn| turn.p50_ms),
             of(|turn| turn.p99_ms),
             of(|turn| turn.cpu_us.all_three()),
-            median(ratios),
+            divided_by(0),
+            divided_by(names.len()),
         ];
         table.push(format!("{rate}: {name}"), row);
     }
@@ -290,14 +294,15 @@ mod tests {
     }
 
     #[test]
-    fn each_setup_is_divided_by_the_first_within_each_round() {
+    fn each_setup_is_divided_by_the_first_and_by_postgresql_within_each_round() {
         let turn = |writer| {
             let cpu_us = CpuTimes { servers: [writer, 0.0, 0.0], ..CpuTimes::default() };
             TurnFigures { cpu_us, ..TurnFigures::default() }
         };
-        let rounds = [[100.0, 80.0, 1.0], [200.0, 100.0, 1.0], [400.0, 360.0, 1.0]];
+        let rounds = [[100.0, 80.0, 800.0], [200.0, 100.0, 400.0], [400.0, 360.0, 900.0]];
         let table = setups_table(PACED, &["one", "other"], &rounds.map(|it| it.map(turn).into()));
-        let cells = table.cells(&["500 a second: other"], &["cpu µs", "÷ this binary"]);
-        assert_eq!(cells.unwrap(), ["100", "0.80"]);
+        let columns = ["cpu µs", "÷ this binary", "÷ PostgreSQL"];
+        let cells = table.cells(&["500 a second: other"], &columns);
+        assert_eq!(cells.unwrap(), ["100", "0.80", "0.25"]);
     }
 }
