@@ -26,6 +26,8 @@ fn the_doctor_names_the_half_transaction_and_its_lost_version_gets_412() {
     });
     for name in ["b", "c"] {
         cluster.at_mut(name).kill();
+        // A batch that is packed for a dead peer stays in memory, and could deliver the transaction later.
+        cluster.at("a").wait_link(name, "down");
     }
 
     let a = cluster.at("a");
