@@ -89,14 +89,20 @@ impl Process {
         kill_process(Pid::from_child(&self.child), signal).unwrap();
     }
 
-    /// Sends `SIGSTOP`, and waits until all threads have stopped. Until then they may still change files.
-    pub fn suspend(&self) {
+    /// Sends `SIGSTOP`, and waits until the main thread has stopped. From then on the process answers nothing.
+    pub fn freeze(&self) {
         self.signal(Signal::STOP);
+        eventually("the main thread has stopped", || has_stopped(&self.proc_file("status")));
+    }
+
+    /// Freezes the process, and waits for all its threads. Until then they may still change files.
+    ///
+    /// On a busy machine, a thread of low priority can take long to stop.
+    pub fn suspend(&self) {
+        self.freeze();
         eventually("all threads have stopped", || {
-            fs::read_dir(self.proc_file("task")).unwrap().all(|thread| {
-                let status = fs::read_to_string(thread.unwrap().path().join("status"));
-                status.is_ok_and(|status| status.contains("\nState:\tT"))
-            })
+            let mut threads = fs::read_dir(self.proc_file("task")).unwrap();
+            threads.all(|thread| has_stopped(&thread.unwrap().path().join("status")))
         });
     }
 
@@ -190,6 +196,11 @@ impl Drop for Process {
         }
         self.kill();
     }
+}
+
+/// Returns true if this `status` file in /proc is that of a stopped thread.
+fn has_stopped(status: &Path) -> bool {
+    fs::read_to_string(status).is_ok_and(|status| status.contains("\nState:\tT"))
 }
 
 fn append_to(log: &Path) -> File {

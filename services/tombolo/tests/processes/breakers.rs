@@ -50,7 +50,7 @@ fn the_breakers_of_a_stopped_region_open_and_say_why() {
     define_tables(a);
     wait_for(&[a, c], CLOSED);
 
-    b.process().suspend();
+    b.process().freeze();
     for breaker in wait_for(&[a, c], [Some("silence"); 3]) {
         // A dial that has failed since then names its step too.
         let reason = breaker["reason"].as_str().unwrap();

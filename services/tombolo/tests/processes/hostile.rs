@@ -218,7 +218,7 @@ fn a_region_that_thaws_serves_the_requests_that_have_arrived() {
         (stream, after)
     });
     a.put("notes", "k", 0);
-    a.process().suspend();
+    a.process().freeze();
     // Another region runs meanwhile, and shows when a head's time is over.
     let running = LocalCluster::start_alone(&|_| {});
     for (stream, after) in &mut clients {

@@ -19,7 +19,7 @@ fn the_lag_to_a_stopped_region_rises_while_the_others_go_on() {
     let lag = || a.link_number("b", "inbound_lag_ms");
     eventually("nothing is behind", || lag() < LAG_MS);
 
-    b.process().suspend();
+    b.process().freeze();
     eventually("the lag shows it", || lag() > LAG_MS);
     let mut last = lag();
     for nth in 0_u64.. {

@@ -142,7 +142,7 @@ fn sockets_and_uploads_close_when_their_holder_freezes_or_dies() {
     node.define("docs", "text");
     let editor = RawEditor::join(node, "docs/k").into_socket();
     let provider = RawEditor::provider(node).unwrap().into_socket();
-    holder.process().suspend();
+    holder.process().freeze();
     let mut upload = connect(node.api);
     let head = "PUT /v1/tables/t/items/k HTTP/1.1\r\nHost: x\r\nContent-Length: 99\r\n\r\n1";
     upload.write_all(head.as_bytes()).unwrap();

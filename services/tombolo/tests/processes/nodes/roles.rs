@@ -13,7 +13,7 @@ use crate::support::{
 fn a_write_to_a_frozen_holder_ends_as_unknown_and_that_node_then_follows() {
     let mut pair = NodePair::start();
     let [first, second, _] = pair.cluster.processes();
-    first.process().suspend();
+    first.process().freeze();
     let problem = second.call("PUT", &item("t", "k"), Some(&json!(1))).expect(504);
     assert_eq!([&problem["code"], &problem["outcome"]], ["forward_unanswered", "unknown"]);
     await_role(second, true);

@@ -82,7 +82,7 @@ fn writes_outlive_a_killed_holder_and_a_frozen_one_that_wakes() {
     advance(&loaded.second);
     loaded.cluster.at_mut("a").start();
     advance(loaded.cluster.at("a"));
-    loaded.second.process().suspend();
+    loaded.second.process().freeze();
     advance(loaded.cluster.at("a"));
     loaded.second.process().signal(Signal::CONT);
     loaded.check();

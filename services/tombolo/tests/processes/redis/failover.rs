@@ -32,7 +32,7 @@ fn start_with_failover(acks: &str, consistency: &str, failover_after_ms: u64) ->
 /// Sends `commands` to `c`, and returns once `a` has written `key`. A `sync` home cannot answer while `b` is frozen.
 fn send_unanswered(cluster: &LocalCluster, commands: &str, key: &str) -> RespClient {
     let [mut client, mut reader] = [cluster.at("c"); 2].map(RespClient::to);
-    cluster.at("b").process().suspend();
+    cluster.at("b").process().freeze();
     client.tell(commands);
     await_reply(&mut reader, &format!("EXISTS {key}"), "1");
     client
@@ -78,7 +78,7 @@ fn commands_and_keyed_writes_count_once_while_a_home_freezes_and_thaws() {
     let [last_b, last_c] = thread::scope(|scope| {
         let counters = [scope.spawn(|| count(in_b, "b")), scope.spawn(|| count(in_c, "c"))];
         await_reply(&mut reader, "EXISTS b c", "2");
-        a.process().suspend();
+        a.process().freeze();
         eventually("the keyed write gets through", || {
             let headers = [("Idempotency-Key", "once")];
             let reply =

@@ -79,7 +79,7 @@ fn all_regions_give_a_named_region_or_its_successor_even_with_a_cut_link() {
     await_master(&cluster, &all, "a", "a");
 
     cluster.at("a").control_link("b", "resume");
-    cluster.at("c").process().suspend();
+    cluster.at("c").process().freeze();
     await_master(&cluster, &["a", "b"], "c", "a");
     cluster.at("c").process().signal(Signal::CONT);
     await_master(&cluster, &all, "c", "c");
@@ -178,7 +178,7 @@ fn a_switch_reaches_the_patterns_of_sentinel_clients_and_none_of_an_application(
     application.set_up("PSUBSCRIBE *");
     let [lost, successor] = ["a", "b"].map(|name| address(cluster.at(name)));
 
-    cluster.at("a").process().suspend();
+    cluster.at("a").process().freeze();
     let failure = [
         format!("[pmessage [-+]sdown +sdown master a {lost}]"),
         format!("[pmessage [-+]odown +odown master a {lost} #quorum 1/1]"),

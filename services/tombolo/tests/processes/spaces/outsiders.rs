@@ -190,7 +190,7 @@ fn an_outsider_goes_to_the_next_member_and_repeats_no_write() {
     cluster.wan().heal_one_way("a", "c").unwrap();
     await_member(&outsider, "a");
 
-    a.process().suspend();
+    a.process().freeze();
     // This read waits until the outsider finds `a` silent. So the next write takes no old tunnel to `a`.
     assert_eq!(outsider.value("t", "k"), 1);
     cluster.at_mut("a").kill();

@@ -94,7 +94,7 @@ impl Storm {
                 self.active_faults.push(ActiveFault::Down(region));
             }
             StormFault::Suspended if is_healthy && healthy.len() > 1 => {
-                self.cluster.at(region).process().suspend();
+                self.cluster.at(region).process().freeze();
                 self.active_faults.push(ActiveFault::Suspended(region));
             }
             StormFault::Cut | StormFault::CutOneWay | StormFault::Slowed if link_is_healthy => {

@@ -79,7 +79,7 @@ fn a_sync_table_goes_on_without_its_stopped_home_and_takes_it_back_as_a_follower
         a.define_with(acks, "register", &led_by("a", acks));
     }
     put(c, "sync", "k", &[], 1).expect(201);
-    a.process().suspend();
+    a.process().freeze();
     eventually("b takes over", || home(c, "sync")["home"] == "b");
     assert_eq!(get(c, "sync", "k?consistency=strong").expect(200)["value"], 1);
     assert_eq!(put(c, "sync", "k", &[], 2).header("tombolo-acks"), Some("b,c"));

@@ -173,7 +173,7 @@ fn the_lag_grows_while_the_target_hangs_and_a_second_signal_ends_the_wait() {
     let mut source = RealRedis::start(&EVENTS);
     let target = RealRedis::start(&[]);
     let mut follower = RunningFollower::start(&source.to(target.address));
-    target.process.suspend();
+    target.process.freeze();
     source.set_up("SET a 1");
     follower.await_status(|status| status["lag_ms"].as_u64() > Some(500));
     follower.process.signal(Signal::INT);
