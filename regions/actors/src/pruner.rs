@@ -3,8 +3,9 @@
 //! A table's home prunes it. The first member that can do so prunes all other tables. Regions that are cut apart
 //! may both prune an item, which costs a change and does no harm.
 //!
-//! A pass reads a table's index of contested items. The tables take turns, a page at a time, so a large one delays
-//! no other. Progress is not stored: after a restart, a new pass finds what is left.
+//! A pass reads a table's index of contested items, because an index by age would cost every conflicting write.
+//! The tables take turns, a page at a time, so a large one delays no other. Progress is not stored: after a restart,
+//! a new pass finds what is left.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};

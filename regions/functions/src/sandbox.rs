@@ -153,6 +153,8 @@ impl<'js> Sandbox<'js> {
 }
 
 /// Looks at an error before a `catch` does, and returns its line.
+///
+/// The depth at which the stack overflows depends on the build, so no function may catch that error and go on.
 fn watch<'js>(
     meter: &CallMeter,
     error: &Value<'js>,

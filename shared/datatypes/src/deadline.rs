@@ -6,7 +6,8 @@
 //!
 //! A pruning, a dismissal and an undo write no value, and *keep* the deadlines. Say that Dublin prunes a cart while
 //! Virginia shortens its TTL. If the pruning repeated the old deadline, that would win as the later one. So Dublin's
-//! entry goes on naming its last write, which Virginia has seen and supersedes.
+//! entry goes on naming its last write, which Virginia has seen and supersedes. Such a change still needs a mark:
+//! a delta without one counts as a write that never expires, so that items without a TTL store nothing here.
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
@@ -169,6 +170,8 @@ impl ItemState {
     }
 
     /// True if the change that has settled the write `dot` kept the deadlines, and its author has not written since.
+    ///
+    /// The dismissals of older releases count as writes. They keep that meaning, so an upgrade revives no flag.
     fn is_kept_by_its_decision(&self, dot: Dot) -> bool {
         self.root().decisions(None).iter().any(|decided| {
             let by = decided.settled.by.dot;

@@ -2,7 +2,7 @@
 //! so its memory grows without end.
 //!
 //! So an author refuses a write that lets an item's memory grow beyond [`ItemLimits::memory_bytes_max`]. A peer never
-//! refuses. These writes always pass:
+//! refuses, because that would block the author's stream. These writes always pass:
 //!
 //! - removals, deletions and settlements;
 //! - writes that add neither a cell nor content;

@@ -7,7 +7,8 @@
 //! applier ─ Note ─▶ (a task beside the leader: the ledger, the journal) ─ Candidate ─▶ AnomalyLog
 //! ```
 //!
-//! Detection writes no item and sends no message. Each region reports what it has found itself, and corrects nothing.
+//! Detection writes no item and sends no message. Each region reports what it has found itself, and corrects nothing:
+//! a failover may still void an attempt, and the loss of an author would leave two regions to correct it, or none.
 
 mod candidate;
 mod double;

@@ -82,7 +82,8 @@ pub enum Ttl {
     Unnamed,
     /// The item expires after this many ms.
     After(u64),
-    /// The item expires at this time, in ms since 1970.
+    /// The item expires at this time, in ms since 1970. A forwarded write carries it as it is, so that neither
+    /// the delay nor the clocks shift it.
     At(u64),
     /// The item does not expire.
     Never,

@@ -1,10 +1,13 @@
 //! All concurrent values stay visible until a write that has seen them replaces them.
 //!
-//! A deletion concurrent with a value is hidden, and the next write removes it.
+//! A write that leaves siblings is answered with all of them, because the new version covers them and the next
+//! write would replace them unseen. A version without them would need single dots beside its vector, and each
+//! write on it would add a sibling. A deletion concurrent with a value is hidden, and the next write removes it.
 //!
 //! `custom` tables keep their state in the same way. No function runs here: it combines the [inputs](Siblings::inputs)
-//! for readers. Such a table may hold the settled writes of its time as `last_write_wins`. They are no inputs,
-//! and the next write removes them too.
+//! for readers. `last_write_wins` joins deltas alike, so a move to `custom` rewrites no item, and commutes with
+//! writes. The settled writes from before the move are no inputs. Nobody can undo their settlements any more, and
+//! they would keep the item from being collected, so the next write removes them too.
 
 use tombolo_causality::Dot;
 use tombolo_datatypes::{Basis, Delta, ItemLimits, ItemState, JsonText, Operation, OperationError};

@@ -2,7 +2,8 @@
 //!
 //! A `strong` read must judge deadlines as of its view, which lacks the writes that are decided but not yet durable.
 //! A lock ends at 100. The leader renews it at 99, and publishes that at 103. A read at 101 would find it expired,
-//! although it never was. So the time of the view stays at 99 until the renewal is in it.
+//! although it never was. So the time of the view stays at 99 until the renewal is in it. Waiting for the
+//! leader instead would make such reads fail on a full disk.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -5,10 +5,13 @@
 //! ```
 //!
 //! A member that has the barrier has applied the changes that it was holding back. It also has this region's
-//! list of members, so it has stopped inheriting what that list gives to this region.
+//! list of members, so it has stopped inheriting what that list gives to this region. No share has two heirs.
 //!
 //! A region that has only restarted holds every sale of its earlier incarnations itself. While a member is away,
-//! a majority's reports suffice for that share.
+//! a majority's reports suffice for that share. They only guard against an old copy of the directory, which
+//! oversells if no answering member knows more. A transfer that arrives late adds to the ended share, and is
+//! inherited then. Another heir must wait for this region's removal and for every remaining member, so it sees
+//! this inheritance if any of them has it.
 
 use tokio::time::Instant;
 use tombolo_actors::RequestError;

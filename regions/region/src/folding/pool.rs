@@ -1,7 +1,7 @@
 //! The pool runs each call of the engine on a thread of its own, at low priority.
 //!
-//! A call first waits in its lane, so a table full of slow items takes only a few of the threads. A simulated
-//! region makes the call in the waiting task.
+//! A call first waits in its lane, so a table full of slow items takes only a few of the threads. A thread
+//! costs less than the fresh runtime that each call gets. A simulated region makes the call in the waiting task.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -23,7 +23,11 @@ const LANE_THREADS_MAX: usize = 2;
 /// The most calls of one lane that wait or run.
 const LANE_CALLS_MAX: usize = 1_024;
 
-/// The processor time after which a call is abandoned. Steps miss the work of operators.
+/// The processor time after which a call is abandoned. Steps miss the work of operators, and counting
+/// that would need an allocator of our own, which needs `unsafe`.
+///
+/// Unlike the other limits, this one depends on the machine, so one region may show siblings where another shows a
+/// value. The failure is still cached like any other: an error would stop scans, exports and the feed at that item.
 const CALL_TIME_MAX: Duration = Duration::from_secs(10);
 
 const THREAD_STACK_BYTES: usize = 4 << 20;

@@ -1,10 +1,12 @@
 //! An item records how its conflicts were settled, so that settlements can be listed and undone.
 //!
-//! A settled write stays live but out of effect, with its latest decision. The decision with the larger
-//! (stamp, dot) wins, so the join is commutative, associative and idempotent. Causal delivery brings a
-//! decision after its write. A replacement removes the write whether it arrives before or after the decision.
+//! Replacing a settled write could not be undone: a replaced dot stays replaced in every join, and a copy under a
+//! new dot would change the conflict's id. So the write stays live but out of effect, as does the winner that a
+//! restore covers. An undo reinstates both, and copies no value.
 //!
-//! An undo copies no value: it reinstates the previous winner, which the restore put out of effect.
+//! A write keeps the decision with the larger (stamp, dot), so the join is commutative, associative and idempotent.
+//! Causal delivery brings a decision after its write. A replacement removes the write whether it arrives before or
+//! after the decision.
 
 use std::collections::BTreeMap;
 

@@ -1,11 +1,16 @@
 //! A bounded counter is an integer that concurrent writes cannot take below its floor. Only a fault can.
 //!
 //! The amount above the floor is divided into shares, and a replica subtracts only from its own: "Extending
-//! Eventually Consistent Cloud Databases for Enforcing Numeric Invariants" (Balegas et al., 2015).
+//! Eventually Consistent Cloud Databases for Enforcing Numeric Invariants" (Balegas et al., 2015). A delta holds
+//! amounts, not totals: changes arrive once and in order, and the recovery of a fork then needs no earlier total.
 //!
-//! A global claim creates the counter, and each claim has a stock of its own. Nobody adjusts a stock before
-//! the Raft leader has activated it, so a claim that loses has sold nothing. A deletion drops the stocks that it
-//! has seen, with their concurrent adjustments: a decrement alone would leave less than the floor.
+//! A global claim creates the counter, and each claim has a stock of its own. A Raft leader writes a claim before a
+//! majority has it, and a later leader may accept a rival. So nobody adjusts a stock before a second change has
+//! activated it, and a claim that loses has sold nothing. The first stock is the creator's share whoever activates
+//! it, so two activations do no harm.
+//!
+//! A deletion drops the stocks that it has seen, with their concurrent adjustments: a decrement alone would leave
+//! less than the floor.
 
 mod operate;
 mod stock;

@@ -1,11 +1,14 @@
 //! A document is a JSON object whose fields merge one by one.
 //!
 //! Each field is a cell, and each write carries its kind. So only an operation needs the table's declarations.
-//! An object, a counter and a set are *containers*: the field's cell holds a marker, and the members, shares
-//! or elements lie in cells beneath it.
+//! An object, a counter and a set are *containers*: the members, shares or elements lie in cells beneath the
+//! field's cell, which holds a marker. Only the container's creation writes that marker, so an update touches one
+//! cell, and an empty object still reads back.
 //!
 //! A deletion replaces all writes beneath it that its author holds, and leaves one tombstone. Every later
-//! write lists the tombstones above it. A write that does not is concurrent, so it is *hidden*.
+//! write lists the tombstones above it. A write that does not is concurrent, so it is *hidden*. That depends only
+//! on the state, so deltas and joins of states agree. A deletion hides a counter's concurrent shares too, so a
+//! counter field needs none of a plain counter's reset bases and restarts.
 
 mod cleanup;
 mod conflicts;
@@ -52,6 +55,7 @@ pub struct DocumentState {
 struct Tree {
     cells: CellMap<FieldWrite>,
     /// The cells that hold a hidden write and are not removed. It is a function of `cells`.
+    /// Conflicts and collection visit only these. A deletion need not visit the removed cells to update it.
     hidden: OrderedMap<Path>,
     /// Those of them that the next writer cleans up.
     needless: OrderedMap<Path>,

@@ -3,6 +3,9 @@
 //! Two regions may divide one batch differently. Say that Dublin writes both entries in one change, while Virginia must
 //! load the second item first, and writes two. Their second increments then lie under different keys. The place lets a
 //! region find both.
+//!
+//! A region still misses a double if the other attempt arrived just before its own sub-batch, or if a record of the
+//! same stamp has replaced the one that it needs. The other region reports that double.
 
 use core::ops::Range;
 

@@ -2,7 +2,8 @@
 //!
 //! A writer that sees too many losing writes, or expired ones, replaces them in its own delta, settled ones
 //! first. Pruning is thus part of the log: equal vectors have equal conflicts, and no losing write is dropped
-//! unseen. An item that nobody writes gets a [change of its own](super::Pruning).
+//! unseen. The delta names each dot, because a set's loser can win again later, and a cutoff would then make the
+//! order of arrival show. An item that nobody writes gets a [change of its own](super::Pruning).
 //!
 //! A covered write is pruned with the restoration that covers it, or once a later write prevents an undo from
 //! uncovering it. Until then a restored write is exempt from all limits. Another region may be undoing the

@@ -2,7 +2,10 @@
 //!
 //! Two regions write a cart, and the application then deletes it. The losing address would stay for ever, because
 //! only a write prunes. So one region authors a delta that replaces the losing writes and writes no value. It
-//! cannot win over a concurrent write, or lose to one, and it keeps the deadlines.
+//! cannot win over a concurrent write, or lose to one, and it keeps the deadlines. The feed reports it, or a
+//! consumer's versions and counts of conflicts would stay wrong.
+//!
+//! All changes of the item must be old, because after a long partition a losing write is far older than its conflict.
 //!
 //! Siblings and revisions are no losing writes, and stay. So do restored values; see [`super::conflict_limits`].
 

@@ -182,6 +182,8 @@ impl<'a> ClientCall<'a> {
 impl Client<'_> {
     /// Writes a batch's entries on one counter. One `below_floor` serves the equal entries after it, which then ask
     /// no peer.
+    ///
+    /// The entries go one by one, because the record of a sub-batch would keep a refusal that a transfer can lift.
     pub(super) async fn write_counter(
         &mut self,
         entries: &[PlacedWrite<'_>],

@@ -1,7 +1,8 @@
 //! A region reports each of its anomalies with the calls that correct it.
 //!
 //! A correction's idempotency key follows from the doubled request. So it is the same in each region, and a correction
-//! that is sent twice counts once.
+//! that is sent twice counts once while that key lives. A corrected double stays in the report: a key's hash includes
+//! its access token, so a region cannot recognize a correction.
 
 use core::time::Duration;
 use std::collections::BTreeMap;

@@ -36,6 +36,8 @@ pub struct Contribution {
 }
 
 /// A sum of decrements that decays with the stamps of changes, and so is equal in all regions.
+///
+/// If each region measured demand itself, two could disagree after a restart, and pass a share back and forth.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Demand {
     /// The sum in `period`.

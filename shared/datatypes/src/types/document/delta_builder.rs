@@ -183,6 +183,8 @@ impl<'a> DeltaBuilder<'a> {
     }
 
     /// Replaces all writes at and beneath `path`, lost ones too, and leaves a tombstone.
+    ///
+    /// A region that has collected an expired document has no lost writes, and must reach the same state.
     pub(super) fn delete(&mut self, path: &Path) -> Result<(), OperationError> {
         let tree = self.tree;
         let mut removed_bytes = 0;

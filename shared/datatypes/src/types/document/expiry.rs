@@ -4,7 +4,9 @@
 //! A write that has seen none builds on the old cart, and its share of a counter includes the old total. It is hidden.
 //!
 //! A region that has collected the old cart writes no expiry, but creates the document. Such a creation turns the
-//! expiries off, because collection has waited for every write to the old cart.
+//! expiries off, because collection has waited for every write to the old cart. A region that never had the cart
+//! looks the same, and a late write to the old cart then shows. To tell the two apart, every field of every document
+//! would have to name its creation.
 //!
 //! Beside an explicit deletion or a claim, an expiry counts as an ordinary deletion.
 

@@ -84,7 +84,8 @@ impl FieldKind {
             (Self::Max(one), Self::Max(other)) => one.cmp_value(other).is_gt(),
             (Self::Min(one), Self::Min(other)) => one.cmp_value(other).is_lt(),
             (Self::Element(_), Self::Removal) => true,
-            // A region that has not heard of a declaration cannot make the field plain again.
+            // A region that has not heard of a declaration cannot make the field plain again. Its one late write
+            // would hide all increments. This also keeps the order total, although `max` ranks by value, not time.
             (one, other) => one.declared_type().is_some() && other.declared_type().is_none(),
         }
     }
