@@ -1,6 +1,7 @@
 //! Every client of an outside server checks its certificate here: the database's as psql does, the others as curl does.
 //!
-//! A client trusts the authorities of one file, or else those of the system. Regions check each other by
+//! Operators try a server with those tools first, and PostgreSQL's manual makes certificates that webpki alone would
+//! refuse. A client trusts the authorities of one file, or else those of the system. Regions check each other by
 //! stricter rules, which share no decision with these.
 
 mod chain;

@@ -1,7 +1,11 @@
 //! These methods perform handshakes, and tell when a connection between regions must be replaced or ended.
 //!
-//! After a reload, the dialler replaces each connection as soon as a trial handshake succeeds. A connection
-//! that the new credentials would refuse ends a little later, so a removed authority loses its connections too.
+//! One port takes both TLS and plain text, and the first three bytes tell them apart. So a running cluster can go from
+//! `off` through `optional` to `required` without new addresses.
+//!
+//! After a reload, the dialler replaces each connection as soon as a trial handshake succeeds. A peer that does not
+//! trust the new certificate yet thus keeps its link. A connection that the new credentials would refuse ends a little
+//! later, so a removed authority loses its connections too.
 
 use core::pin::pin;
 use core::sync::atomic::Ordering;

@@ -6,8 +6,9 @@
 //!   SIGHUP, changed files               └─ outdated, distrusted ─▶ when a connection must end
 //! ```
 //!
-//! A region's certificate has the name `tombolo://CLUSTER/REGION`. Regions speak TLS 1.3, and both sides show
-//! one. A reload is all or nothing. This crate knows no frames and no HTTP, and reads no revocation lists.
+//! A region's certificate has the name `tombolo://CLUSTER/REGION`. Regions speak TLS 1.3, and both sides show one. A
+//! reload is all or nothing. This crate knows no frames and no HTTP. It reads no revocation lists, because a cluster
+//! has so few certificates that it can replace its authority instead.
 
 mod authority;
 mod certificate;

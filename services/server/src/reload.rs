@@ -1,6 +1,7 @@
 //! One thread reloads `[tls]`: its files when they change, and the settings file at SIGHUP.
 //!
-//! SIGHUP never ends the process, because a closed terminal and log rotation send it too.
+//! It reads the files every second instead of watching them, which also follows a replaced link or directory. SIGHUP
+//! never ends the process, because a closed terminal and log rotation send it too.
 
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{RecvTimeoutError, sync_channel};

@@ -1,6 +1,9 @@
 //! The admission policy decides who may connect, for every purpose, to a member and to a witness.
 //!
 //! It trusts the hello only as far as the connection does not contradict it.
+//!
+//! A region that is told of its removal never accepts writes again. So only a handshake says that: it sees the peer's
+//! vector, which tells a removed member from one that was added again.
 
 use tombolo_causality::RegionId;
 use tombolo_replication::space::{CopyState, Space};

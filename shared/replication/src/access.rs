@@ -81,7 +81,8 @@ impl Principal {
         })
     }
 
-    /// Returns the identity of this principal's request. Another principal's equal request has another one.
+    /// Returns the identity of this principal's request. Another principal's equal request has another one, so no
+    /// client can read another's recorded answer.
     pub fn own(&self, identity: RequestIdentity) -> RequestIdentity {
         static CONTEXT: LazyLock<ContextKey> =
             LazyLock::new(|| hash_derive_key_context("tombolo idempotency key of a principal 1"));

@@ -2,6 +2,9 @@
 //!
 //! `h(n) = BLAKE3(h(n-1) ‖ bytes(n))`, truncated to 128 bits, over the author's encoding of each change.
 //! Equal hashes at one sequence prove equal histories up to there. Different hashes prove a fork.
+//!
+//! The hash is no part of a change, where it would add 16 bytes that do not compress. Journal frames, batches and the
+//! handshake carry it instead. A batch has the hash before its first change, so a fork is refused where it begins.
 
 use core::fmt;
 use std::collections::BTreeMap;

@@ -16,8 +16,8 @@ use tombolo_causality::{CollectFew as _, Dot, VersionVector};
 pub enum QuarantineReason {
     /// A delta's data type differs from its table's.
     WrongType,
-    /// The change refers to a write that its author had not seen, so its effect would depend on arrival
-    /// order.
+    /// The change refers to a write that its author had not seen. Its effect would depend on the order of arrival, so
+    /// equal vectors would not imply equal digests. It could also add replicas to a row until that cannot be written.
     Unseen,
     /// The change defines a table or a function beyond their limit.
     TooManyTables,

@@ -1,7 +1,8 @@
 //! One user can fill a disk, and so stop all others. A quota bounds the bytes below each prefix, such as `acme/`.
 //!
-//! No counter is stored or replicated. A region scans a prefix, and then adds the writes of its own users. It misses
-//! other writes until its next scan, so a quota is exact only to within a tenth.
+//! A stored counter would need its own replication, repair and recovery, while a scan is right after any crash,
+//! failover or restore. So a region scans a prefix, and then adds the writes of its own users. It misses other writes
+//! until its next scan, so a quota is exact only to within a tenth.
 
 use core::fmt;
 use core::str::FromStr;
@@ -169,7 +170,8 @@ impl QuotaUse {
         Err(StorageRefusal::Quota { prefix: prefix.clone(), bytes_max: *bytes_max })
     }
 
-    /// Counts a write that takes an item from one [size](item_bytes) to another.
+    /// Counts a write that takes an item from one [size](item_bytes) to another. The request's size would not do,
+    /// because `SETRANGE` or an indexed array can store far more than it sends.
     pub(crate) fn count(&self, before_bytes: u64, after_bytes: u64) {
         self.used_bytes.fetch_add(after_bytes.cast_signed() - before_bytes.cast_signed(), Relaxed);
         self.added_bytes.fetch_add(after_bytes.saturating_sub(before_bytes), Relaxed);

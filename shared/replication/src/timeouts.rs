@@ -10,7 +10,8 @@ pub const PROGRESS_BYTES: usize = 16 << 10;
 /// The time without progress after which a replication connection is closed.
 pub const CONNECTION_STALL_MS_MAX: u64 = 60_000;
 
-/// The longest round trip that counts as distance. Anything beyond it counts as a queue.
+/// The longest round trip that counts as distance. Anything beyond it counts as a queue. So a healthy link gets no
+/// allowance, and fails over as fast as its limit says.
 pub const DISTANCE_MS_MAX: u64 = 350;
 
 /// The longest allowance for a queue.
@@ -21,7 +22,9 @@ pub const HANDSHAKE_MS_MAX: u64 = 20_000;
 
 /// Returns the time that a limit should add for the queue on a link, given its last round trip.
 ///
-/// A handshake takes four round trips. TCP may need as many to repair a loss while the queue still grows.
+/// A handshake takes four round trips. TCP may need as many to repair a loss while the queue still grows. The breaker
+/// gets no allowance, because the two ends could measure different ones, and a home must stop reading requests before
+/// its followers take over.
 pub fn queue_allowance_ms(rtt_ms: u64) -> u64 {
     rtt_ms.saturating_sub(DISTANCE_MS_MAX).saturating_mul(4).min(QUEUE_ALLOWANCE_MS_MAX)
 }

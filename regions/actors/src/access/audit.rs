@@ -1,6 +1,10 @@
 //! One task writes the audit log, so that an entry survives its caller and a slow disk delays nobody for long.
 //!
-//! Each action also goes to the process's log, which other systems can collect. A lost entry is counted.
+//! The log is not replicated: an action in a partition or on a full journal must still be recorded, and refusals must
+//! cause no replication. A lost disk therefore loses its entries. So each action also goes to the process's log, which
+//! other systems can collect.
+//!
+//! An action does not fail with its entry, because operators must act when disks fail. A lost entry is counted.
 
 use core::sync::atomic::{AtomicU64, Ordering};
 use core::time::Duration;

@@ -219,6 +219,9 @@ impl Tokens {
     }
 
     /// Adds the token of the settings, unless the region knows it or its revocation.
+    ///
+    /// The first token comes with the settings, because a package or a container has no data directory before its first
+    /// start. It does not wait for all peers, because the operator needs it most while the links do not work yet.
     pub(crate) fn adopt(&self, first: Token) {
         match self.get(first.id) {
             None => self.join(&[first]),

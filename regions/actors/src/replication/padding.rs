@@ -3,6 +3,9 @@
 //! A tunnel may drop large packets without a word. Handshakes and heartbeats are small, so the link would look healthy
 //! although no change of ordinary size arrives. The dialler therefore sends padding after the welcome, and the listener
 //! answers it. The peer's own connection tests the other direction.
+//!
+//! The hello cannot carry the padding, because released regions refuse a longer one. An open connection needs no
+//! further test: its first large change stalls it, and the next connection then fails here.
 
 use core::time::Duration;
 

@@ -104,6 +104,9 @@ impl Client<'_> {
     }
 
     /// Checks that the client may write the entry's key. The leader judges the conditions of its grants.
+    ///
+    /// A condition such as `If-None-Match` needs no `read`, or a client could not create an item in a drop box. A
+    /// `check` needs either scope for its key, so a write can depend on an item that the client only reads.
     pub fn authorize_entry(&self, write: &ItemWrite) -> Result<(), RequestError> {
         let grants = self.grants()?.before_conditions();
         let key = write.key.as_str();

@@ -1,6 +1,7 @@
 //! The leader is a region's only writer, so it spends no time on responses, and answers with the items' states.
 //!
-//! The client turns those into versions and values. It shows only the values that the principal may read.
+//! The client turns those into versions and values. It shows only the values that the principal may read now. That
+//! holds for a repeated answer too, because the subject of a JWT keeps its idempotency keys when its grants change.
 
 use tombolo_actors::host::reads::read_item;
 use tombolo_actors::{AnsweredItems, RequestError, SubmitError, host};

@@ -1,7 +1,8 @@
 //! webpki refuses a server's certificate for its form alone: version 1, `CA:TRUE`, or a host only in the common name.
 //!
 //! So it gets a copy in the form that it wants, and makes all its checks on that. The copy has the original's
-//! issuer, validity, key, usages and signature. That signature is verified over the original's bytes.
+//! issuer, validity, key, usages and signature. That signature is verified over the original's bytes. A second builder
+//! of chains would need its own name constraints, and its own bounds on work.
 
 use rustls::pki_types::{AlgorithmIdentifier, InvalidSignature, SignatureVerificationAlgorithm};
 use yasna::Tag;

@@ -1,7 +1,8 @@
 //! One thread keeps the identity provider's keys current. After a failure, the last good ones stay in use.
 //!
 //! A JWT with an unknown key asks for an early refresh, so a provider can rotate its keys at any time.
-//! A set without a usable key counts as a failure.
+//! A set without a usable key counts as a failure, because a broken deployment is likelier than a provider that
+//! withdraws all its keys. So emptying the set ends no JWT.
 
 pub(crate) mod key_set;
 mod public_key;

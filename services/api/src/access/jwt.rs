@@ -1,5 +1,8 @@
 //! A JWT proves a principal if a key of the provider signed it with a pinned algorithm, for this audience.
 //!
+//! Shared secrets are not accepted: whoever read a region's settings could then sign as any user, also for the
+//! provider's other services.
+//!
 //! A JWT cannot be revoked, so it must expire. Clients drop their login at a 401, so a JWT of an unknown key gets one
 //! only after the provider has been asked, and has answered.
 

@@ -1,6 +1,7 @@
 //! Each principal's requests, entries and connections are limited in each region by itself.
 //!
-//! A principal without limits costs nothing here. A connection counts for the last principal that used it.
+//! Regions share no count, because that would cost each request a round trip. A principal without limits costs nothing
+//! here. A connection counts for the last principal that used it.
 
 use core::num::{NonZeroU32, NonZeroUsize};
 use core::time::Duration;

@@ -1,4 +1,6 @@
 //! An address that keeps failing to authenticate must wait longer and longer.
+//!
+//! Many clients can share an address, so failures lock out no token, and a valid bearer token is never delayed.
 
 use core::net::{IpAddr, Ipv6Addr, SocketAddr};
 use core::num::NonZeroUsize;

@@ -1,7 +1,9 @@
 //! This handler says what a credential may do, and why a call would be refused.
 //!
-//! It explains the request's own credential, or for an administrator a token by its name. It takes no second secret,
-//! so it gives no way to try secrets without the delay for guesses.
+//! The command line cannot do that by itself, because only a region has the router, the rules and the checks.
+//!
+//! The handler explains the request's own credential, or for an administrator a token by its name. It takes no second
+//! secret, so it gives no way to try secrets without the delay for guesses.
 
 mod call;
 

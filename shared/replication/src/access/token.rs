@@ -1,6 +1,7 @@
 //! A token is a credential that the cluster issues: `tombolo_`, its id, `_`, and 256 random bits.
 //!
-//! Regions keep only the hash of those bits. They are too many to guess, so a fast hash suffices.
+//! Regions keep only the hash of those bits. They are too many to guess, so a fast hash suffices. A slow one would cost
+//! every request.
 
 use core::fmt;
 use core::str::FromStr;

@@ -42,7 +42,7 @@ impl Span {
 }
 
 impl Digest {
-    /// Hashes an item's encoded state, including its tombstones and metadata.
+    /// Hashes an item's encoded state. Tombstones and metadata count too, because they decide later joins.
     pub fn of_row(row: &[u8]) -> Self {
         Self::of(&blake3::hash(row))
     }

@@ -1,6 +1,8 @@
 //! A cut voids the tentative writes that a former home made and its successor began without.
 //!
-//! A table keeps each cut until every member has applied all changes that it can void.
+//! Agreed changes do not depend on writes, so a void write can arrive long after its cut. A table therefore forgets a
+//! cut in two steps. The change that announces a horizon with the fence follows all writes that the cut can void. Once
+//! a later horizon includes that change, every member has applied them, and the cut may go.
 
 use tombolo_causality::Dot;
 

@@ -1,10 +1,12 @@
 //! A table remembers the home that its owner chose, so that an operator can move it back after a failover.
 //!
 //! For example, `orders` is created in eu-west. A restart hands it over to us-east, and the next one to ap-southeast.
-//! Its declared home is still eu-west. Nothing moves it back by itself.
+//! Its declared home is still eu-west. Nothing moves it back by itself, because a region that fails repeatedly would
+//! then pause its tables twice for each failure.
 //!
 //! Only a table that is away stores a declaration. Without one, its acting home is the declared one. So the tables of
-//! earlier releases need no conversion, and neither do those that move before the gate allows a declaration.
+//! earlier releases need no conversion, but moves before protocol 6 are not remembered. The first definition cannot
+//! stand in, because earlier releases did not tell an alteration from a failover.
 //!
 //! A cluster that begins with another's backup has other memberships, and a space there begins in one region. So its
 //! declarations name only a region, which may join later.
@@ -15,6 +17,9 @@ use super::Reconfiguration;
 use crate::{Catalog, Membership, TableDefinition, TableShape};
 
 /// The declared home of a table that is away from it.
+///
+/// It names a membership, and so ends with a removal without a change of the table. Catalogs that a state transfer
+/// merges therefore cannot disagree about it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HomeDeclaration {
     /// The region.

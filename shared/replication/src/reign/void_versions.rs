@@ -5,7 +5,8 @@
 //! because a region may have collected an earlier deletion of it. So that rule alone would accept `{a:7}`.
 //!
 //! The cuts tell the two apart. A collected deletion precedes the item's live writes, so every home since theirs has
-//! accepted it. A void write follows them, and lies beyond a cut of their epoch or a later one.
+//! accepted it. A void write follows them, and lies beyond a cut of their epoch or a later one. Marking the item
+//! instead would also outdate the version from before the void write.
 
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_datatypes::ItemState;

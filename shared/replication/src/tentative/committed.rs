@@ -4,10 +4,13 @@
 //! over without `a`, and cuts at `a:6`. All regions end with equal vectors, but only `a` shows `a:7`.
 //!
 //! So a region keeps the joined context of each table's committed rows. A new cut below it makes the region *voided*,
-//! for as long as it keeps its data. Crashes alone cause no such cut.
+//! for as long as it keeps its data. Crashes alone cause no such cut. The rows are the evidence, and not the commit
+//! points of changes, because a horizon, a refused command and a state transfer commit writes too.
 //!
-//! The rows are the evidence, and not the commit points of changes, because a horizon, a refused command and a state
-//! transfer commit writes too.
+//! A voided region serves nothing and sends no row, but ships its log, so that its peers can list the void writes. Even
+//! the new home can be voided, by changes that arrive before its opening is agreed; its tables then fail over again. An
+//! operator must replace the directory. Healing by itself would need a state transfer that replaces rows, and a rule
+//! for the case that every region is voided.
 
 use std::collections::BTreeMap;
 

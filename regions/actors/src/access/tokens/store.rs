@@ -1,4 +1,7 @@
 //! These tasks write a region's tokens to its directory, and take over those that an operator leaves there.
+//!
+//! An operator who has lost all tokens recovers in that way. Whoever can write the directory already controls the
+//! region, so there is no master token, and no further port to guard.
 
 use core::time::Duration;
 use std::sync::Arc;

@@ -2,7 +2,8 @@
 //! the same rule.
 //!
 //! The first candidate that [keeps up](super::keeping_up) proposes itself. If two do, the agreement takes one step and
-//! refuses the other.
+//! refuses the other. A later candidate judges the earlier ones. If it merely waited for its turn, a slow Raft election
+//! would let it overtake a first candidate that is up to date.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 //! TCP doubles its wait after each lost packet. So after an outage of 1.45 s the old connections may stay silent until
 //! 2.9 s, and the home would move although the outage was shorter than its limit. New connections have no such history.
 //! If some get no answer and a later one does, an outage has just ended. The machine of a frozen or killed home answers
-//! the first, and a lost machine none. So the check delays no failover of those.
+//! the first, and a lost machine none. So the check delays no failover of those. A longer limit would delay them all.
 
 use core::time::Duration;
 use std::sync::Arc;

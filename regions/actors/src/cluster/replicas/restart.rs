@@ -3,9 +3,13 @@
 //! Say that all regions are put back to snapshots, and the home's is the latest. Nothing tells the followers that they
 //! lack acknowledged writes. If they took over before the home has booted, their cut would void those.
 //!
-//! So a region *awaits* each peer from its start, until it has applied what that peer had, or the time is over. Its probe
-//! replies name those peers. A cut waits while every region that has answered awaits the same absent member. One
-//! region that kept running, or that has caught up with that member, ends the wait.
+//! A takeover must count such followers all the same, or no table could fail over by itself after a power cut. And if
+//! it merged the doubtful writes instead, a retried write would count twice after a plain crash.
+//!
+//! So a region *awaits* each peer from its start, until it has applied what that peer had, or the time is over. Merely
+//! hearing the peer is not enough, because the cut would then fall just as its writes arrive. The region's probe
+//! replies name those peers. A cut waits while every region that has answered awaits the same absent member. One region
+//! that kept running, or that has caught up with that member, ends the wait.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, MutexGuard, PoisonError};

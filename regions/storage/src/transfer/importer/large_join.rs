@@ -5,8 +5,11 @@
 //! beside:       └─▶ run: joins, encodes, applies the updates so far ──▶┘
 //! ```
 //!
-//! The journal gets only the leaves that the join has changed. If those are many, it gets the whole item as the
-//! other thread encoded it, and then the leaves that the updates have changed.
+//! The item is written meanwhile. Starting again after each write would never end on a busy queue, and a lock would
+//! hold up every change behind that item's. So the other thread applies those updates to its result.
+//!
+//! The journal gets only the leaves that the join has changed. If those are many, it gets the whole item as the other
+//! thread encoded it, and then the leaves that the updates have changed. The leader waits for that long write.
 
 use std::sync::Arc;
 

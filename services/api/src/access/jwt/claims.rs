@@ -1,4 +1,8 @@
-//! The claims of a verified JWT give its principal. They can only narrow what the settings allow.
+//! The claims of a verified JWT give its principal.
+//!
+//! They can only narrow what the settings allow, so a mistake at the provider grants no more than `[jwt]` names. With
+//! `jwt.scope_names`, the scopes' own names no longer count, or a group that somebody calls `write` would grant that
+//! scope.
 
 use core::num::NonZeroU32;
 

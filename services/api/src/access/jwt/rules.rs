@@ -1,7 +1,8 @@
 //! The rules turn a JWT's claims into grants: `{org}/{teams}/` gives `acme/red/` and `acme/blue/`.
 //!
 //! Users often choose the names in their claims. The organization `acme/red` must not get that team's keys, so a value
-//! that holds a separator gives no prefix. A rule that does not fit grants nothing, and the others still apply.
+//! that holds a separator gives no prefix. Escaping the value would make every client repeat that escaping in its keys.
+//! A rule that does not fit grants nothing, and the others still apply.
 
 use std::collections::BTreeMap;
 
