@@ -4,8 +4,10 @@
 //! asks the operating system: the binary passes in the available memory,
 //! and settings without a bound keep every default.
 //!
-//! The spaces of a process stay within one bound. They share the budget of requests and the cache of large items, and
-//! divide the shares of the other caches evenly. The rest of a space's memory is fixed, and is charged to the budget.
+//! The spaces of a process stay within one bound. A fixed part for each would need a restart for every new space, and
+//! would shrink the largest item and request. So they share the budget of requests and the cache of large items, and
+//! one space's large requests can make another's wait. They divide the shares of the other caches evenly. redb cannot
+//! resize its cache, so each further space gets a small one. The budget is charged for it, and for the space's threads.
 
 use tombolo_memory::{HeldItemsLimits, PoolLimit};
 use tombolo_replication::space::Spaces;

@@ -1,4 +1,4 @@
-//! This test measures how costs grow with the number of regions, and checks docs/design/scale.md.
+//! This test measures how costs grow with the number of regions, and checks docs/design/spaces.md.
 //!
 //! `TOMBOLO_SCALE_REGIONS` lists the sizes, and `TOMBOLO_SEED` gives the seed.
 
@@ -11,7 +11,7 @@ use std::{env, fs};
 use crate::disk::SimulatedDisk;
 use crate::test_cluster::Cluster;
 
-const PAGE: &str = "../../docs/design/scale.md";
+const PAGE: &str = "../../docs/design/spaces.md";
 
 /// One interval of idle heartbeats and of the agreement's reports.
 const WINDOW_MS: u64 = 300;
@@ -108,5 +108,5 @@ fn costs_grow_as_the_page_says() {
             }
         }
     }
-    assert!(outdated.is_empty(), "docs/design/scale.md is outdated: {outdated:#?}");
+    assert!(outdated.is_empty(), "docs/design/spaces.md is outdated: {outdated:#?}");
 }

@@ -5,7 +5,8 @@
 //! take one history for the other.
 //!
 //! So nodes compare their snapshots. All rank two histories alike, and only the holder of the lower one retires.
-//! If both retired, each would adopt the other's snapshot, again and again.
+//! If both retired, each would adopt the other's snapshot, again and again. Founding a new group after every split
+//! would need all members, although a majority often remains.
 
 use crate::state::RaftSnapshot;
 

@@ -4,7 +4,8 @@
 //! other eight are a checksum of the rest, which tells an alias from a name that merely ends in digits.
 //!
 //! So an alias shows its original name without a catalog, and every check of a grant can follow that name: also in
-//! a feed that began earlier, in another region, and after the table is dropped.
+//! a feed that began earlier, in another region, and after the table is dropped. In return, a client that may define
+//! `orders` can also define a table that is named like an alias of it. The grants of `orders` cover that table.
 
 use std::borrow::Cow;
 

@@ -8,6 +8,9 @@ mod window;
 pub use self::window::HeartbeatWindow;
 
 /// The vectors that a heartbeat passes on at the full rate.
+///
+/// With all of them, a region's traffic would grow with N³ among N regions. The price is paid if one peer alone reaches
+/// the others: a write concern may then wait N / 3 heartbeats for their vectors.
 const RELAYED_VECTORS: usize = 3;
 
 /// The time without traffic after which a link is idle.

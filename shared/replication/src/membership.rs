@@ -1,8 +1,8 @@
 //! The membership is the agreed list of a cluster's regions.
 //!
 //! It is part of the catalog and replicates like table definitions. The first member is the sequencer. Each
-//! membership change carries the whole new list and raises the epoch by one. Epoch 0 is the list from the
-//! settings.
+//! change carries the whole new list. An addition or a removal raises the epoch by one, and any other change raises
+//! the revision. Epoch 0 is the list from the settings.
 //!
 //! An added region is *joining* until it has caught up. It gets the log, but counts for no acknowledgement,
 //! quorum, staleness bound or failover.

@@ -110,6 +110,9 @@ impl ResolverKind {
     }
 
     /// True if a losing global claim merges into the value of a `data_type`, instead of losing whole.
+    ///
+    /// No region can tell that such a claim was never granted. These tables still allow claims, with a warning,
+    /// because the grant itself stays unique.
     pub fn merges_claims(self, data_type: DataType) -> bool {
         match data_type {
             DataType::Register => !matches!(self, Self::LastWriteWins | Self::FirstWriteWins),

@@ -1,6 +1,8 @@
 {{/*
 Kubernetes refuses to change the podManagementPolicy and the volumeClaimTemplates of a StatefulSet.
 So the chart keeps an existing policy, and fails early, with the steps, if the values need such a change.
+It does not take those steps itself. Helm does not own the claims, and a hook would need rights in Kubernetes and an
+image with kubectl.
 */}}
 
 {{/* The spec of the release's StatefulSet in the cluster, if there is one. */}}

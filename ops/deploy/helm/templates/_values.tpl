@@ -32,7 +32,10 @@ so the templates repeat them, and write `(.Values.section).key` for a section th
 {{- toJson $ports }}
 {{- end }}
 
-{{/* The name of the service account that the chart creates, if any. */}}
+{{/*
+The name of the service account that the chart creates, if any. It creates one only on request, because an
+installation may have its pull secrets or its role on the default account.
+*/}}
 {{- define "tombolo.createdAccount" -}}
 {{- if or (.Values.serviceAccount).create (.Values.serviceAccount).annotations }}
 {{- .Values.serviceAccount.name | default .Release.Name }}

@@ -6,6 +6,7 @@ metadata:
   name: {{ .Release.Name }}
   labels: {{- include "tombolo.labels" . | nindent 4 }}
 spec:
+  {{- /* minAvailable would block every drain once the region shrinks to that number. */}}
   maxUnavailable: 1
   {{- if semverCompare ">=1.27-0" .Capabilities.KubeVersion.Version }}
   # No node is ready while the database is away, and that must not block a drain.

@@ -1,3 +1,13 @@
+{{- /*
+A restore must not run beside its region. So one value, restore.from, both stops the region and starts this Job.
+An anti-affinity keeps the Job apart from pods that are still stopping, so it needs no rights in Kubernetes.
+It is no Helm hook, because a restore can outlast Helm's timeout, and a hook would run at every upgrade.
+
+The Job needs a new directory, because the old one may hold writes that no peer has. A value that deleted the old
+one would do so again whenever it stayed in a values file.
+The Job passes --all only on request: an older image lacks that option, and a tag need not tell the image's release.
+*/}}
+
 {{- define "tombolo.restoreClaim" -}}
 data-{{ .Release.Name }}-{{ int .Values.restore.node }}
 {{- end }}

@@ -24,6 +24,7 @@ spec:
         - name: tombolo
           {{- include "tombolo.container" . | nindent 10 }}
           {{- if $pause }}
+          # Services learn of a stop only as it begins, so a pod that closed its ports at once would refuse clients.
           # The kubelet waits, because the image has no `sleep`.
           lifecycle:
             preStop:

@@ -1,7 +1,7 @@
 //! The file `placement` gives a backup's list of spaces in plain text, so that a restore can find a newer list.
 //!
-//! It repeats the backup's origin, so it also counts if the rest of the backup is damaged. Backups of earlier
-//! releases lack it.
+//! It is a file of its own, because a manifest refuses unknown fields. It repeats the backup's origin, so it also
+//! counts if the rest of the backup is damaged. Backups of earlier releases lack it.
 
 use std::collections::BTreeMap;
 use std::fs::File;

@@ -2,6 +2,7 @@
 //!
 //! The journal, the state file and the links come first, because a region needs them to write. Clients beyond
 //! the limit wait to be accepted. Each space that the region runs lowers the limit, also if it is created later.
+//! A fixed reserve for 16 spaces would take most of 1,024 files from a region that has none.
 
 use core::num::NonZero;
 use std::io;

@@ -96,6 +96,8 @@ impl Outsider {
     }
 
     /// Names the members to a Redis client, and closes its connection.
+    ///
+    /// Redis is not relayed, because its commands have no idempotency keys, and its clients expect a near server.
     pub(super) async fn serve_redis(&self, space: &Space, stream: RedisStream) -> io::Result<()> {
         self.metrics.refused.inc();
         let members: Vec<_> = space.serving().map(|region| region.to_string()).collect();

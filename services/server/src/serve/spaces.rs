@@ -1,5 +1,11 @@
 //! The supervisor follows the list of spaces, and runs this region's [part](part::Part) in each.
 //!
+//! After `PUT /v1/spaces/eu`, the Raft group of `default` agrees on the new list, and `default` publishes it in each
+//! process. In each region of `eu`, the supervisor starts a runner on settings that are derived from the region's.
+//! Among several nodes, the placement says which takes the lease. These copies dial each other at the one replication
+//! port, and follow later changes of the list. One that has left is erased. `default` turns their reports into agreed
+//! changes. Any other region is an *outsider*: it relays requests for `eu` through a tunnel to the nearest member.
+//!
 //! A part has its own [thread], so it can fail, panic or hang alone. One space has one part at a time. The
 //! supervisor itself waits for no disk and no database, and goes on while `default` changes its holder.
 

@@ -72,6 +72,8 @@ impl Cli {
 
 impl CliCommand {
     /// The matches have no wildcard, so a new command must choose.
+    ///
+    /// `members promote` covers one space: a forced majority can split a space, so the operator names each.
     pub(crate) fn space_scope(&self) -> SpaceScope<'_> {
         let from_admin = SpaceScope::Default(SpaceSource::Admin(&[]));
         let from_api = SpaceScope::Default(SpaceSource::Api(&[]));

@@ -1,8 +1,10 @@
 //! An operator who moves the homes of a region before its restart means those of every space.
 //!
-//! So without `--space`, such a command makes its call in each space. A space that fails stops no other, and nothing is
-//! printed before the last call, so a closed pipe skips none. The result of `default` comes first, in the form
-//! that it has without spaces.
+//! So without `--space`, such a command makes its call in each space. The server does not do that for it, so each route
+//! keeps its meaning, and each space checks its own grants.
+//!
+//! A space that fails stops no other, and nothing is printed before the last call, so a closed pipe skips none. The
+//! result of `default` comes first, in the form that it has without spaces, so that scripts can read it as before.
 
 use std::collections::BTreeMap;
 use std::{io, panic, thread};
@@ -55,10 +57,11 @@ pub(super) trait SpaceCommand: Sync {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Purpose {
-    /// It examines one space after another. It omits a space that the token lacks.
+    /// It examines one space after another. It omits a space that the token lacks, so that a monitor of `default`
+    /// stays quiet.
     Report,
     /// It changes all spaces at once, so that the waits for a lost region do not add up. It fails in a space that the
-    /// token lacks.
+    /// token lacks, so that a script does not restart a region that is still a home there.
     Change,
 }
 

@@ -2,6 +2,10 @@
 //!
 //! The first member founds it once every member is reachable and has the same catalog. A silent member may
 //! hold a decision of a former sequencer that no other has. So only an operator can exempt it, by declaring it lost.
+//! A promotion and a restore of most regions take the same step.
+//!
+//! A group is replaced only on evidence, never after a timeout: a slow group could agree on a change while its
+//! successor is founded.
 
 use tombolo_causality::{CollectFew as _, RegionId};
 

@@ -2,6 +2,9 @@
 //!
 //! A node that lost a vote or an entry could help elect a second leader. So each packet carries its process's
 //! first revision. A peer that has seen a later one ignores that process and tells it to retire its id.
+//!
+//! A new incarnation alone does not end an id. A region begins one whenever it restarts while a peer is away, and the
+//! two survivors of three must keep their majority then.
 
 use tombolo_causality::RegionId;
 
@@ -144,8 +147,8 @@ impl RaftParticipant {
 
     /// Appends a proposal if it continues this leader's stream and builds on every known agreed change.
     ///
-    /// Each leader issues dots from its own stream. So two changes never share a dot, even after a promotion
-    /// while the old leader still runs.
+    /// Each leader issues dots from its own stream. One shared stream would keep vectors shorter. But a promotion
+    /// while the old leader still runs would then give one dot, and so one table id, to two changes.
     pub(super) fn append(&mut self, proposal: Proposal) -> Result<(), AgreementError> {
         let catalogs = self.reports().map(|report| &report.catalog);
         let is_taken = catalogs.chain([&self.facts.applied]).any(|it| it.contains(&proposal.dot));

@@ -238,6 +238,8 @@ impl Grants {
     }
 
     /// Checks that one grant has `scope` for all spaces, tables and keys.
+    ///
+    /// Changes of the spaces, the members and the tokens need this, because each could move a space's data elsewhere.
     pub fn check_all_spaces(&self, scope: Scope) -> Result<(), Denial> {
         self.check_unconfined(scope)?;
         let has_all =

@@ -1,7 +1,11 @@
 //! Two tables have one name if both sides of a split consensus group have defined it.
 //!
-//! The larger id keeps the name, and every other table is served under an [`Alias`]. Aliases are derived from the
-//! tables and never stored. So equal catalogs have equal aliases, in whichever order their changes arrived.
+//! The larger id keeps the name, and every other table is served under an [`Alias`]. An agreed renaming would need a
+//! working group and a new format, so aliases are derived from the tables and never stored. Equal catalogs thus have
+//! equal aliases, in whichever order their changes arrived. The price is that an alias ends when the other table is
+//! dropped.
+//!
+//! The catalog puts the alias into the definition that it hands out, so its readers need not know of aliases.
 
 use std::sync::Arc;
 

@@ -3,8 +3,11 @@
 //! A leader finds Ann's claim of term 3. Bob's rival claim of term 5 would win, but may lie unshipped in one region.
 //! The list names the leader of term 5, so the deciding leader knows which region it must hear before it answers.
 //!
-//! A leader records its term before its first claim. Each record has a higher term than all earlier ones, and a
-//! region that has applied it writes no claim of an earlier term.
+//! A leader records its term before its first claim, so a cluster without claims pays nothing. Each record has a higher
+//! term than all earlier ones. So a leader that has applied its own knows every earlier term that can have a claim.
+//!
+//! The record is also the fence: a region that has applied it writes no claim of an earlier term. Unlike a term that a
+//! probe names, this needs no further message, and survives a restart.
 
 use std::collections::BTreeSet;
 
@@ -62,7 +65,8 @@ impl Catalog {
 
     /// Returns the term in which `replica` may claim as the leader of `raft_term`, or `None` if it must record one.
     ///
-    /// The two terms differ only if Raft's have fallen back, as after the restore of all voters.
+    /// The two terms differ only if Raft's have fallen back, as after the restore of all voters. The ranks of items
+    /// cannot fall back with them.
     pub fn claim_term_of(&self, replica: ReplicaId, raft_term: u32) -> Option<u32> {
         let latest = self.claim_terms.last()?;
         (latest.is_of(replica) && latest.term >= raft_term).then_some(latest.term)

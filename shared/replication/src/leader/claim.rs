@@ -1,6 +1,8 @@
 //! A claim's term ranks it above the claims of earlier terms, and above the plain writes that it has not seen.
 //!
-//! Later writes of the item [keep that rank](super::item_stamp). The catalog lists the [terms](ClaimTerm) in which leaders may claim.
+//! Later writes of the item [keep that rank](super::item_stamp), or a rival that was never granted would replace them.
+//! Each delta carries the term of its own item. So a large change can be encoded before it has its stamp, and a
+//! recovered fork keeps its ranks. The catalog lists the [terms](ClaimTerm) in which leaders may claim.
 
 mod rewrite;
 

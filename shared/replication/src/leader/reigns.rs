@@ -1,4 +1,7 @@
 //! One change takes a step in the reigns of many tables, so that they all cost one agreement.
+//!
+//! The change carries the resulting definitions, and not the step. A state transfer can bring a catalog that is ahead
+//! of its stream, and a step would then be applied twice. The price is a limit on the tables in one change.
 
 use std::collections::BTreeSet;
 

@@ -2,6 +2,9 @@
 //!
 //! For example, a region that was cut off has not heard of a new space. Its "create in b and c" would move the data of
 //! a space in a and b. With [`SpaceCondition::Absent`], the agreed list refuses that call.
+//!
+//! The proposing region checks the condition, on the list on which the agreement then builds. So conditions need no
+//! format of their own, and the Raft leader may run any release.
 
 use super::{Space, SpaceName, SpaceRefusal};
 

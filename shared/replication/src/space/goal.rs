@@ -8,7 +8,8 @@ use tombolo_causality::RegionId;
 use super::{CopyState, Outside, Space, SpaceCopy, SpaceRefusal};
 use crate::Membership;
 
-/// The wanted state of a space. A part that is not given stays as it is.
+/// The wanted state of a space. A part that is not given stays as it is, so that a change of regions cannot turn
+/// `refuse` into `relay`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SpaceGoal {
     /// The regions. A new space needs them, and only there their order counts.

@@ -80,6 +80,9 @@ impl Quorum {
     }
 
     /// The regions that a write with its own `w` reads first, the coordinator included.
+    ///
+    /// N − W + 1 regions are too few while other writes still have a lower W. So a write reads at least R during a
+    /// change, and even a change that only raises W takes two steps.
     pub fn read_before_write(self, w: usize) -> usize {
         if !self.is_ordered || !(Self { w, ..self }).overlaps() {
             return 1;

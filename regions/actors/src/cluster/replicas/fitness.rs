@@ -1,7 +1,8 @@
 //! A region is fit if it can get writes confirmed: it is heard, connected both ways, and not impaired.
 //!
-//! Every probe and every reply names its sender's impairment. An impaired region probes its peers with each
-//! heartbeat, so that they learn of it. Healthy regions send nothing extra.
+//! A region cannot report all its own faults: one that cannot dial may reach nobody. So it only names its impairment,
+//! in every probe and every reply, and its peers add what their connections show. An impaired region probes its peers
+//! with each heartbeat, so that they learn of it. Healthy regions send nothing extra.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -2,7 +2,8 @@
 //!
 //! The answer counts only if the member had applied the agreed changes of this region before. Those record the
 //! deciding leader's term, so the member writes no further claim of an earlier one. They also hold each removal,
-//! so it takes no further claim from a removed leader.
+//! so it takes no further claim from a removed leader. A member with amnesia counts as silent, because it may have
+//! passed a claim on before it lost its disk.
 
 use tokio::time::{Instant, sleep};
 use tombolo_causality::{RegionId, VersionVector};

@@ -4,6 +4,8 @@
 //!  the backup of default ─▶ its list ─▶ a backup of each space ─▶ check each target ─▶ write, default first
 //! ```
 //!
+//! The list gives each space's id, so a backup of a dropped space is never taken for that of its successor.
+//!
 //! Nothing is written until all backups are verified and all targets are checked. A target that already holds its
 //! backup is skipped, so the command can be repeated after a failure. `default` comes first, because a listed space
 //! without data fails at the start, and a region without data would begin empty.

@@ -1,7 +1,10 @@
 //! A restore refuses a backup if another one in its folder shows that a space's regions have changed since.
 //!
-//! The restored list of spaces would send data back to a region that has left. The check sees only that folder, and
-//! `backup.directory` if the folder lies below it. It asks no region, because all of them may be lost.
+//! The restored list of spaces would send data back to a region that has left. A backup that lacks a newer space is
+//! refused too: tables may have moved into that space, and the restore would return them to all regions.
+//!
+//! The check sees only that folder, and `backup.directory` if the folder lies below it. It asks no region, because all
+//! of them may be lost.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
