@@ -1,7 +1,8 @@
 //! A transaction of two kilobytes can add a member to forty large sets, and must then hold all of them at once.
 //!
 //! The cache of large items covers a part of that memory. The request reserves the rest before it loads them, and is
-//! refused if they cannot fit the region together.
+//! refused if they cannot fit the region together. Each peer must hold the same items to apply the change, and cannot
+//! refuse it. So only the author can enforce this limit.
 
 /// Other items may take this part of the limit beside one that fills it alone.
 const BESIDE_LARGEST_DIVISOR: usize = 8;

@@ -3,6 +3,9 @@
 //! So all protocols reserve memory from one [`MemoryBudget`] before they take it. A request has one [`Account`],
 //! which holds a [`Reservation`] for each [`Purpose`]. The budget only counts, and allocates nothing for its callers.
 //!
+//! A purpose needs a cap of its own only if a client decides how long the memory stays, as with an unread answer.
+//! Otherwise a few slow clients would hold the total. Running work needs no cap, because it ends by itself.
+//!
 //! Work of unknown size runs in [`retry()`]. A cache keeps within its share of the memory with a [`ByteLru`].
 //!
 //! A [`Pool`] counts the other things that clients hold. A user gets only a share of a pool, and of a purpose.

@@ -1,8 +1,8 @@
 //! A region serves 5,000 feeds, and one login could open them all. Every other user would then be refused.
 //!
-//! So a pool counts what each user holds. Its first half goes to whoever asks. Of the second half, a user gets
-//! something only while it holds less than its *share*. With the default of 1 %, a lone user gets 2,500 feeds, and
-//! each other user 50.
+//! So a pool counts what each user holds. Its first half goes to whoever asks, so that a region with one busy user
+//! wastes little. Of the second half, a user gets something only while it holds less than its *share*. With the default
+//! of 1 %, a lone user gets 2,500 feeds, and each other user 50.
 //!
 //! A client that is no user has no share, and takes no lock here. Nothing waits in a pool.
 

@@ -120,6 +120,9 @@ section! {
 impl Settings {
     /// Sets `changes.bytes_max` unless it was given. `disk_bytes` is the size of the journal's disk, if known.
     ///
+    /// The feed gets at most a tenth of the disk, so that it cannot fill a small machine. The setting's default is an
+    /// empty string, so that a file that lists all defaults does not fix the size.
+    ///
     /// Sixteen spaces share the disk with `default`, so the default of a space's journal is at most a twentieth of it.
     pub fn fit_disk(&mut self, disk_bytes: Option<u64>) {
         let journal = &mut self.journal;

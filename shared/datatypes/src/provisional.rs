@@ -1,7 +1,8 @@
 //! Applying a delta of 100,000 cells takes a tenth of a second, but its dot is known only once the leader takes it.
 //!
-//! So another thread applies it under a *provisional* id, and the leader renames that write. The new cells lie in nodes
-//! that no other state shares. The renaming visits only those, and compares no path.
+//! Reserving a dot beforehand would hold back all later changes of the region. So another thread applies the delta
+//! under a *provisional* id, and the leader renames that write. The new cells lie in nodes that no other state shares.
+//! The renaming visits only those, and compares no path.
 
 use std::sync::Arc;
 

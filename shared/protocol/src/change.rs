@@ -1,4 +1,8 @@
 //! An author encodes each change once, and its bytes then travel verbatim.
+//!
+//! Every region journals, ships, relays and hashes those bytes. So shipping only copies, a relay need not understand a
+//! change, and a running hash means the same in every region. In return, each change names its replicas in full.
+//! Journals and links shorten that by storing differences from a vector that they state once.
 
 mod body;
 mod decoder;

@@ -22,6 +22,14 @@
 //!
 //! A medium or long write takes its turn at once if no other waits for one, and the present turn is not spent.
 //!
+//! For example, a client adds 50,000 ids to a large set that is only on disk:
+//!
+//! 1. The request reserves memory for its body and its change before it reaches the leader.
+//! 2. The message waits while a blocking thread loads the set into the cache of large items.
+//! 3. Its work is long, so it waits for a turn. A blocking thread then prepares the change.
+//! 4. In a second turn the leader checks that the set is unchanged, gives the change its dot, and stages it.
+//! 5. The set stays in the cache until the materializer has written its changed pages to the state file.
+//!
 //! [`Wait`] lists all that a message can wait for, and [`Scheduler::poll`] gives the order in which the waiting messages
 //! go on. A message that has waited is asked both questions again, so it may wait several times. [`Refusal`] lists the
 //! ways in which a client's wait ends with an error.

@@ -1,5 +1,8 @@
 //! The leader announces repaired and rolled back items to the change feed.
 //!
+//! The feed reads only changes, and a repair or a rollback makes none. So the leader adds a change without effect that
+//! names the items. Each region announces its own repairs, because a single announcer could be lost with its region.
+//!
 //! An announcement joins the group that changed its items, so both become durable together. It comes later only
 //! if the region may not write then.
 

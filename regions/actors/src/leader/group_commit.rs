@@ -2,6 +2,9 @@
 //!
 //! Messages queue in the mailbox during a sync and form the next group. A separate journal thread would let
 //! the leader decide meanwhile, but its two extra wake-ups per group take longer than deciding does.
+//!
+//! Saving further wake-ups and system calls gains little. On two cores, neither a single HTTP worker nor `SCHED_BATCH`
+//! raises the rate of `SET` commands by 5 %, and `O_DSYNC` in place of fdatasync saves 3 % of a sync.
 
 use core::mem::take;
 use core::time::Duration;

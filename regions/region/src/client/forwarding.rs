@@ -1,8 +1,11 @@
 //! A region that cannot answer a call, such as a write to a table whose home is elsewhere, forwards it to a peer.
 //!
-//! A call travels in typed form, or as its HTTP request where that is impossible. The peer never forwards it again.
-//! If their link is cut, a third member passes it on. Only [`resend`](super::resend) repeats a write that may
-//! have been applied.
+//! A call travels in one typed form for all protocols, or as its HTTP request where that is impossible. The peer never
+//! forwards it again. If their link is cut, a third member passes it on. Only [`resend`](super::resend) repeats a write
+//! that may have been applied.
+//!
+//! Only a region that has parsed and admitted a request *forwards* it. A node without the lease, or a region outside
+//! the request's space, cannot do that. It *relays* the bytes instead, and the receiver checks the credential.
 
 use std::time::Duration;
 

@@ -1,7 +1,8 @@
 //! A request takes all that it needs to know of its tables from one view, without awaiting.
 //!
-//! The usual read is then answered from that view, and the usual write waits only for the leader. A request that must
-//! wait for anything else does so in a boxed call, and plans again afterwards, because its tables may have changed.
+//! At ordinary rates a request finds its code outside the processor's caches, so the usual path must be short. The
+//! usual read is answered from that view, and the usual write waits only for the leader. A request that must wait for
+//! anything else does so in a boxed call, and plans again afterwards, because its tables may have changed.
 
 use std::sync::Arc;
 

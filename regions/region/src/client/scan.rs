@@ -1,8 +1,10 @@
 //! A table may not fit one response, so a scan lists its items a page at a time, by key or by an index.
 //!
+//! There is no query planner. The client names the range or the index, and `examined` shows what that has cost.
+//!
 //! A page is read from one view, on a blocking thread unless it is short. It ends at the requested limit, at
 //! [`PAGE_BYTES_MAX`], or when it has examined enough, so only a missing cursor marks the last page. The region
-//! keeps no state between pages, and each page reads the current view.
+//! keeps no state between pages, so any region can continue a scan. Each page reads the current view.
 //!
 //! A cursor carries the first page's changes that some region may lack, and later pages wait a while for them.
 //! Otherwise a page could miss an item that the feed from the first page's position has passed.

@@ -1,9 +1,10 @@
-//! The write cache finds recently written items with one hash lookup instead of a search through every layer
-//! and the state.
+//! The write cache finds recently written items with one hash lookup.
 //!
-//! Only the overlay's writer uses it, and not for [pinned](super::pins) items.
-//! It is bounded in bytes and uses second-chance eviction: the oldest
-//! entry goes first, unless it was rewritten since it was last considered.
+//! Searching every layer and then the state would take a third of the leader's time. Only the overlay's writer uses the
+//! cache, and not for [pinned](super::pins) items.
+//!
+//! It is bounded in bytes and uses second-chance eviction, so that a write need not reorder a list. The oldest entry
+//! goes first, unless it was rewritten since it was last considered.
 
 use std::sync::Arc;
 

@@ -1,7 +1,10 @@
 //! This module parses the entries of a transaction, a batch or a read of several items.
 //!
-//! It checks their form only. Keys, values and patches stay as they were sent, so that a batch can refuse one
-//! of them alone.
+//! It checks their form only. A malformed entry shows a fault in the client's program, and fails the whole request. A
+//! bad key or value shows a fault in one row, so a batch refuses that entry alone.
+//!
+//! Keys, values and patches therefore stay as they were sent until each is validated by itself. A value thus has the
+//! same limits of size and depth as in a single call.
 
 use std::borrow::Cow;
 

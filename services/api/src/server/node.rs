@@ -5,7 +5,8 @@
 //!
 //! A request goes to the same listener of the holder, which checks its credential. The node uses TLS if the client
 //! did, and trusts only the certificate that the holder has announced. It never repeats a request. A header marks the
-//! request, so no node passes it on again.
+//! request, so no node passes it on again. Each client's connection has its own connections to the holder, so that the
+//! holder can count a token's connections.
 
 use core::time::Duration;
 use std::io;

@@ -1,7 +1,8 @@
 // A live list holds the result of a query, and applies pages of the change feed to it.
 //
-// It knows the order of keys, and nothing of selectors or indexes. So some pages outdate it, and the query must run
-// again: one that concerns an index's result, or one that leaves a gap below the limit.
+// It knows the order of keys, and nothing of selectors or indexes: the region and its clients would disagree about
+// numbers, arrays and siblings. So some pages outdate the list, and the query must run again: one that concerns an
+// index's result, or one that leaves a gap below the limit.
 
 import type { Change, Changes, Item, WatchQuery } from "./shapes.js";
 

@@ -2,6 +2,7 @@
 //
 // It asks only while its consumer waits. So nothing piles up behind a slow consumer, whose next result is the latest.
 // A page of the feed without `more` shows all its items as of one moment, so the list then has only whole transactions.
+// A stream has no such moment, because its entries come from different views.
 // The feed has no entry for an item that a new JWT reveals or hides, so other grants make the query run again.
 
 import type { Call } from "./attempt.js";

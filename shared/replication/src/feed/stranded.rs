@@ -4,8 +4,9 @@
 //! For example, a position names `a:7`, and this region has `a:5`. The consumer goes on from `a:5`, and so gets the
 //! changes 6 and 7 again. Skipping them would be wrong: it may meanwhile get a concurrent value that loses to them.
 //!
-//! The position keeps the tag of `a:7` until it has passed that change again. No request waits for such a tag. The
-//! position expires if the change is lost, because no entry would take its write out of the copy.
+//! The position keeps the tag of `a:7` until it has passed that change again. No request waits for such a tag, because
+//! that would delay every page of the outage. The position expires if the change is lost, because no entry would take
+//! its write out of the copy. A recorded loss does not prove that: a member that was away may still bring the change.
 
 use std::collections::BTreeSet;
 
@@ -26,6 +27,9 @@ pub enum Resumption {
     /// The region lacks changes that are not stranded.
     Behind,
     /// One of the consumer's own tables has failed over, or an older member could not read the next position.
+    ///
+    /// Stranded writes to a table that has failed over may be void, and must not stay in a copy for a whole outage.
+    /// An older member would answer 400, which ends a consumer, whereas every consumer handles 410.
     Expired,
 }
 

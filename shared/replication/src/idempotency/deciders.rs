@@ -5,6 +5,8 @@
 //! on, and retries follow that note. A key that this region decides needs no note, because its ledger has the record.
 //!
 //! A note ends when no attempt can have been applied, when the key's life ends, or at [`Deciders::NOTES_MAX`].
+//! A full list refuses no write, because it may stay full: an outsider never sees a record arrive, and while one member
+//! is down no record is known to be everywhere. Each peer has its own list, so the notes of an absent peer stay.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

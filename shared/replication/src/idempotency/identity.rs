@@ -1,8 +1,11 @@
 //! A request's identity holds the keys that recognize its repetition.
 //!
-//! A record's key hashes the request's canonical path. Earlier releases hashed the raw target, including its
-//! query, and a region without tokens hashes no principal. Such records last as long as any other, so a lookup tries
-//! both keys. New records never use the legacy key.
+//! A record's key hashes the request's canonical path, without its query. The query only says what to wait for and how
+//! long, and a client that backs off changes it.
+//!
+//! Earlier releases hashed the raw target, including its query, and a region without tokens hashes no principal. Such
+//! records last as long as any other, so a lookup always tries both keys. No region then needs to know when the last
+//! one was upgraded or turned tokens on. New records never use the legacy key.
 
 use core::num::NonZeroU32;
 

@@ -2,7 +2,9 @@
 //!
 //! Two regions may execute one request without knowing of each other, so a key can have several records.
 //!
-//! Large values may fill half of [`LedgerLimits::bytes_max`]. Beyond that a record is kept without its values.
+//! A recorded value, such as a whole set, can be thousands of times larger than its write. So large values may fill
+//! only half of [`LedgerLimits::bytes_max`]. Beyond that a record is kept without its values. Each region applies that
+//! bound to its peers' records too, because several regions write at once.
 
 use core::iter::Sum;
 use core::ops::{Add, Sub};

@@ -1,8 +1,12 @@
 //! The leader decides a batch's entries of one table in sub-batches. Each sub-batch is at most one change.
 //!
-//! A sub-batch ends before a key that it has written, before an item of another epoch, at the size limit, and with its
-//! [slice](super::slice). Its idempotency record lies under the place of its first entry, and tells where the next begins.
-//! So under an idempotency key a sub-batch without a write goes on in the next slice, and only the last can lack a record.
+//! A change costs a stamp, dependencies and a hash in every region, so a batch should make few. A sub-batch ends before
+//! a key that it has written, before an item of another epoch, at the size limit, and with its [slice](super::slice).
+//!
+//! Its idempotency record lies under the place of its first entry, and tells where the next begins. A retry thus
+//! divides the batch as the first attempt did, even if the items or the strategies have changed. For the same reason, a
+//! sub-batch with an idempotency key and without a write goes on in the next slice, and only the last can lack a
+//! record.
 
 use std::sync::Arc;
 

@@ -3,6 +3,9 @@
 //! So another thread *prepares* it on a copy of the leader: it checks the conditions, builds the deltas, and joins them
 //! under a provisional dot. The result depends only on the catalog, the items' states and their expiry. If those are
 //! unchanged, the leader gives the change its dot. Otherwise the preparation is dropped, and has had no effect.
+//!
+//! The leader still hashes, journals and indexes the change. It also joins a local write into a revision tree or a
+//! text, because those keep the ids of writes outside their cells. The limit of a change's size bounds that work.
 
 use core::fmt;
 use core::iter::zip;

@@ -1,4 +1,11 @@
 //! The items of a transaction must fit one change, and some of them may only be checked.
+//!
+//! A change has one stamp, and so one epoch. Its tables must therefore have equal epochs: with the higher of two, the
+//! items of the other table would outrank later writes. A claim's term is no such obstacle, because each delta has its
+//! own.
+//!
+//! A check adds nothing to the change. Followers get a change after everything that its home had seen, so confirming
+//! the change confirms its checks.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

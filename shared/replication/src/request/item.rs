@@ -1,4 +1,7 @@
 //! A client sees an item as a version and a resolved value, whatever its data type.
+//!
+//! A response holds that value and not the item's state. So a forwarded read carries no losing values or tombstones,
+//! and needs no code for each data type.
 
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::{

@@ -9,7 +9,11 @@
 //! ```
 //!
 //! A *turn* is a bounded amount of such work. It goes through the mailbox, so all small writes that wait are committed
-//! before it. It begins only while a layer can be sealed, so the active layer keeps room for them.
+//! before it. It begins only while a layer can be sealed, so the active layer keeps room for them. A bulk load thus
+//! runs at the pace of the state file, and the replay after a crash stays short.
+//!
+//! Only one change is prepared at a time. That bounds the memory of built changes, and leaves processors to other
+//! clients.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};

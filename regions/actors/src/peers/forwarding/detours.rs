@@ -4,8 +4,11 @@
 //! eu ── /relay/us + target ──▶ ap ── target ──▶ us
 //! ```
 //!
-//! The relay passes the bytes on once, and decides nothing. So the session, the principal and the idempotency key arrive
-//! as they would directly, and the far end may run an earlier release. A detour is no sign of life, and feeds no breaker.
+//! The relay passes the bytes on once, and decides nothing. So the session, the principal and the idempotency key
+//! arrive as they would directly, and the far end may run an earlier release. A relay that ran the request and
+//! forwarded it again would have to hold it decoded, and could choose a decider that the sender has not noted.
+//!
+//! Only a read, or a request that was never sent, takes a detour. A detour is no sign of life, and feeds no breaker.
 
 use std::sync::Arc;
 

@@ -1,7 +1,10 @@
 //! The shares sum to the bound, so a request that exceeds the budget needs memory that another share holds.
 //!
-//! While it runs, this task empties the cache of large items. Written items stay in memory until the state has them, so
-//! the task also seals their layer, and makes the next such request wait until it is stored.
+//! Keeping a share free for it would cost a small region half its memory. Instead, this task empties the cache of large
+//! items while the request runs. It evicts each item only once, so one that clients need is not loaded again and again.
+//!
+//! Written items stay in memory until the state has them. So the task also seals their layer, and makes the next such
+//! request wait until it is stored.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
