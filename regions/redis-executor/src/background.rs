@@ -45,7 +45,8 @@ pub(crate) struct BackgroundTurns {
     pub(crate) command_permits: ReadPermits,
     /// Scripts have permits of their own, so that a runaway script delays no scan.
     script_permits: ReadPermits,
-    /// Long scripts share their table's lock until they have written. One that was overtaken takes it alone.
+    /// Long scripts share their table's lock until they have written. One that was overtaken takes it alone, so that
+    /// they cannot starve each other.
     script_locks: BTreeMap<&'static str, RwLock<()>>,
     pub(crate) key_locks: KeyLocks,
 }

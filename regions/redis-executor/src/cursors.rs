@@ -1,5 +1,7 @@
 //! A scan continues after a key, but clients expect a number as its cursor. So a region remembers the key of each
 //! cursor, and forgets the least recently used. It does the same for the elements of large collections.
+//!
+//! Regions do not share cursors, because each page would then be a write. So a scan begins again at a new home.
 
 use core::num::NonZeroUsize;
 use std::sync::Mutex;

@@ -1,5 +1,6 @@
 //! Only the attempt knows that a change came from `LPUSH`, and only the leader knows its place among the writes of
-//! other regions. So the commands' events travel as a note on their change.
+//! other regions. So the commands' events travel as a note on their change. If each connection sent its own events,
+//! those of two connections could swap.
 
 use core::fmt::Debug;
 use std::sync::Arc;

@@ -7,7 +7,11 @@
 //! ```
 //!
 //! The sender remembers nothing about its peers, so a new or restarted home needs no rule of its own. `NOSCRIPT` says
-//! nothing about earlier attempts at other homes. So both requests belong to one attempt, and share its idempotency key.
+//! nothing about earlier attempts at other homes. So both requests belong to one attempt, and share its idempotency
+//! key.
+//!
+//! A script that is new to the sender travels as its source, and the home does not keep it. So clients that build a
+//! script for each call pay no second round trip. The home trusts a member's digest, and hashes nothing.
 
 use tombolo_region::{Commands, Executed, RequestError};
 use tombolo_replication::Gate;

@@ -1,7 +1,8 @@
 //! A region cannot always execute a pipeline: the database may have its home elsewhere, or the region lags the session.
 //!
-//! The pipeline then travels to another region as RESP. The answer holds the replies, and the messages that the client's
-//! region publishes.
+//! The pipeline then travels to another region as RESP. The answer holds the replies, and the messages that the
+//! client's region publishes. A message must follow the connection's earlier writes and messages, and only that region
+//! knows them.
 
 use core::sync::atomic::Ordering;
 use std::sync::Arc;

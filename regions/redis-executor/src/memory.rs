@@ -2,7 +2,7 @@
 //!
 //! So a long attempt reserves its memory as it goes, and every attempt reserves long replies before it writes. No
 //! attempt waits, because it holds a thread and a view. It stops and states its need. The client waits for that much,
-//! and the unit runs again.
+//! and the unit runs again. So a command that has been applied is never refused for lack of memory.
 
 use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;

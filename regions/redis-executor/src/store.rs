@@ -231,7 +231,8 @@ impl KeyStore for AttemptStore<'_, '_> {
         if let Some(after) = after {
             range = range.after(after.clone());
         }
-        // Without a home, a key that appears meanwhile counts as concurrent, like one from another region.
+        // Without a home, a key that appears meanwhile counts as concurrent, like one from another region. Otherwise a
+        // script that clears a busy cache would never succeed.
         let has_home = table.shape.strategy.home().is_some();
         let mut scanned = has_home.then(|| reads.add_scan(view, prefix));
         for row in view.scan_heads(table, &range).map_err(abort)? {

@@ -1,7 +1,8 @@
 //! A writer can be faster than the evictor. So a write to a cache waits while its region owes too many evictions.
 //!
-//! The wait is bounded, and refuses nothing: a cache that is too large for a while does less harm than an error. Only
-//! a cache that has nothing left to evict refuses writes, and it does so in the leader.
+//! It waits outside the leader, because evicting within a write would make all tables wait for the victims' rows. The
+//! wait is bounded, and refuses nothing: a cache that is too large for a while does less harm than an error. Only a
+//! cache that has nothing left to evict refuses writes, and it does so in the leader.
 
 mod evictor;
 mod usage;

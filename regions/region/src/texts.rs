@@ -1,8 +1,8 @@
 //! A text stores opaque updates, and a `GET` needs its string. Loading all updates for each call would be slow.
 //! So the text engine works on cached documents, and on another thread unless the text is small.
 //!
-//! A caller takes a document out of the cache, and puts it back only if all its edits are stored. So after a
-//! failure or a cancellation the next caller loads it again, with a new client id.
+//! A caller takes a document out of the cache, and puts it back only if all its edits are stored. So after a failure or
+//! a cancellation the next caller loads it again, with a new client id, and no Yjs id is used twice.
 
 mod cache;
 mod compactor;

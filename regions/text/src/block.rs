@@ -122,6 +122,9 @@ impl<'a> Block<'a> {
     }
 
     /// Returns true if one block can hold this one and `next`, as it can two keystrokes in a row.
+    ///
+    /// This needs no order of the document. A block with its client's previous insertion on the left, and the same
+    /// neighbour on the right, lands in the same place whether it is joined or not.
     pub(crate) fn is_continued_by(&self, next: &Self) -> bool {
         let follows = next.kind == self.kind && next.id == self.last().successor();
         match self.kind {

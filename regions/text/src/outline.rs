@@ -1,9 +1,9 @@
 //! An outline knows which insertions and deletions a document has, and the parent of each insertion.
 //!
-//! It holds no content and no order, so an edit costs the same in a document of any size. It reduces updates to
-//! what is new and can be applied at once. It also finds the blocks that are harmful only in their document:
-//! yrs fails on a parent that is no type, recurses through nested types, and corrupts its lists if a block's
-//! neighbours have different parents.
+//! It holds no content and no order, so an edit costs the same in a document of any size. It reduces updates to what is
+//! new and can be applied at once. It also finds the blocks that are harmful only in their document: yrs fails on a
+//! parent that is no type, recurses through nested types, and corrupts its lists if a block's neighbours have different
+//! parents. Each of these faults can be spread over updates that are valid alone.
 
 mod difference;
 mod offers;

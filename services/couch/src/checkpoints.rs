@@ -5,7 +5,8 @@
 //! that session, the device would go on after 9 there, and skip four documents.
 //!
 //! So a stored checkpoint names only sessions that pushed to the replica that wrote it. Any other replica first catches
-//! up with that one, or else shows no session. A pull needs neither: its source is the region.
+//! up with that one, or else shows no session. Hiding only the newest session would not do: two tabs push at once, so
+//! an older session may have gone on. A pull's checkpoint is shown as it is, because its source is the region.
 
 mod expiry;
 
@@ -104,8 +105,11 @@ impl<'a> Push<'a> {
         Some(Self { history: serde_json::from_str(history.get()).ok()?, members })
     }
 
-    /// Removes the sessions. The sequence stays: it holds for this region, and serves a client that keeps no
-    /// checkpoint itself.
+    /// Removes the sessions. The sequence stays: it holds for this region, and serves a client that keeps no checkpoint
+    /// itself.
+    ///
+    /// PouchDB rewrites a checkpoint only if that sequence changes. So a device whose documents fit one batch offers
+    /// them with each sync, until it has pushed a new change.
     fn without_sessions(mut self) -> Result<JsonText, CouchError> {
         self.members.remove(SESSION);
         self.history.clear();

@@ -5,7 +5,9 @@
 //! least the changes within it. A *pass* raises the base to a target, by listing the documents that changed between
 //! the two. A sequence inside a pass also has a cursor.
 //!
-//! This module does no I/O, and never waits for a peer. docs/design/couch-sequences.md gives the reasons.
+//! This module does no I/O, and never waits for a peer. A region that is behind lowers the target, and a later pass
+//! lists the rest. So a client that alternates between regions which are cut off from each other may repeat rows until
+//! they meet. Like a session token, a sequence shows how many changes each region has written, in all tables.
 
 mod step;
 #[cfg(test)]

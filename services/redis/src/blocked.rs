@@ -2,7 +2,10 @@
 //! or from a rollback, so no command can be relied on to wake the client.
 //!
 //! One task therefore looks at the awaited keys after each commit. It wakes as many clients as a key can answer, the
-//! earliest first, and they repeat their commands. A key expires without a commit, so it also looks at the earliest deadline.
+//! earliest first, and they repeat their commands. A key expires without a commit, so it also looks at the earliest
+//! deadline.
+//!
+//! A client waits in its own region. A home keeps no state for it, so a failover loses no blocked client.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};

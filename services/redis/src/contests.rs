@@ -1,7 +1,8 @@
 //! Two regions that pop from one list can run a job twice, and the merged list shows no trace of that.
 //!
-//! So regions publish the keys of their recent pops and locks. A region that finds one of its own among them reports
-//! a *contest*, until the database has a home.
+//! So regions publish the keys of their recent pops and locks. A region that finds one of its own among them reports a
+//! *contest*, until the database has a home. The log cannot serve here, because a change does not say which command
+//! made it. An alarm that waited for a real race would come after the damage.
 
 mod detector;
 

@@ -135,6 +135,9 @@ impl Events {
     }
 
     /// Waits until the events of all visible writes are in their listeners' outboxes.
+    ///
+    /// This slows local writers before the queue fills. A client that learns of a write also finds its invalidation
+    /// queued already.
     pub(crate) async fn await_delivery(&self) {
         if !self.is_on() {
             return;

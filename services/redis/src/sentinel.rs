@@ -1,6 +1,10 @@
 //! Redis clients know one way to find another server: they ask a list of sentinels for the master.
 //!
-//! Every region takes writes and is a sentinel, so there is no election. A master has one of two kinds of name:
+//! Every region takes writes and is a sentinel, so there is no election: two masters for a moment cost only latency. A
+//! region that is cut off stays a master, because it cannot tell a partition from the loss of all others.
+//!
+//! Most libraries ask a random sentinel, so only the master's name can tell a client's region. There are two kinds of
+//! name:
 //!
 //! - A region's name means that region or its [successor](Succession), whichever region is asked.
 //! - Any other name means the region that is asked, while that is ready.
@@ -57,7 +61,8 @@ pub(crate) struct Sentinel {
     is_used: AtomicBool,
     asked_names: Mutex<AskedNames>,
     succession: Mutex<Succession>,
-    /// The subscriptions of the Sentinel listener. They get no message of an application.
+    /// The subscriptions of the Sentinel listener. They get no message of an application. Lettuce subscribes to `*`
+    /// there, which must need no grant.
     channels: Channels,
 }
 

@@ -2,6 +2,9 @@
 //!
 //! The [table](TrackingTable) decides who gets one. This module sends it to the client, or to the connection to which
 //! the client redirects.
+//!
+//! The client's region tracks a key even if the home answers, so a home keeps nothing for other regions' clients. A
+//! write that the home has shown either reaches this region, or ends with the home's reign, which invalidates all keys.
 
 mod options;
 mod table;

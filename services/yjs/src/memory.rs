@@ -1,7 +1,8 @@
 //! An update of 8 MiB is held several times over while its room checks, stores and sends it.
 //!
 //! So each step of a room reserves its memory first. The protocol cannot refuse a message, so the room waits long
-//! before it closes a socket. Keystrokes reserve nothing, and never wait.
+//! before it closes a socket. Keystrokes reserve nothing, and never wait. Messages count with the bodies and answers of
+//! HTTP, because in the rooms' share they would leave no memory for another editor's keystroke.
 
 use core::sync::atomic::{AtomicUsize, Ordering};
 use core::time::Duration;

@@ -127,7 +127,8 @@ impl ItemLimits {
     /// Returns the limits under which removals from Redis keys take the least room, if every member reads clearings.
     ///
     /// A key with increments still lists its removals, up to a quarter of the usual size. Two such lists and a copy
-    /// then fit one change.
+    /// then fit one change. The leader tries full lists first, because an export of unshipped writes can show their
+    /// elements.
     pub fn with_short_removals(self) -> Option<Self> {
         let item_bytes_max = self.item_bytes_max / 4;
         self.removal_bytes_max.map(|_| Self { removal_bytes_max: Some(0), item_bytes_max, ..self })

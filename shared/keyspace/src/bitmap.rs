@@ -1,6 +1,7 @@
 //! One `SETBIT` can make a string of 512 MiB, which is stored in a few bytes. `BITOP` and `RENAME` must not build it.
 //!
-//! So they work on the blocks that hold a 1. Their result is a plain string if it fits one, and blocks otherwise.
+//! So they work on the blocks that hold a 1. Their result is a plain string if it fits one, and blocks otherwise. A
+//! plain string is one `SET`, so the results of concurrent commands do not mix.
 
 use std::collections::BTreeMap;
 

@@ -6,7 +6,8 @@
 //!
 //! A region that has just started or thawed has heard from nobody. It must not take that for the loss of all others.
 //! Nor must a region that is cut off, or it would call the clients of healthy regions to its stale data. So a region
-//! that hears fewer than half of the members keeps what it last knew of the others.
+//! that hears fewer than half of the members keeps what it last knew of the others. Half is enough, so that either of
+//! two regions can succeed the other.
 
 use core::time::Duration;
 use std::collections::BTreeMap;

@@ -4,7 +4,9 @@
 //! applied changes ─▶ KeyTally: the size ─▶ EvictionDuty: this region's part of the excess ─▶ VictimQueue: the keys
 //! ```
 //!
-//! They store nothing, and regions exchange nothing but their changes. docs/design/eviction.md gives the reasons.
+//! They store nothing, and regions exchange nothing but their changes. A stored size would have to follow every sweep
+//! and both storage engines, and an error in it would last. So each start counts the keys once. Reads are neither
+//! stored nor replicated, because each would become a write.
 
 mod duty;
 mod tally;

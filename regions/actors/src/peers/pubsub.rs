@@ -1,7 +1,10 @@
 //! Regions publish short messages to each other's subscribers, over the replication connections.
 //!
-//! A message arrives at most once, and in its publisher's order. It is never stored or relayed, so it misses a
-//! peer without a connection. A full queue drops it: neither a publisher nor a connection ever waits.
+//! A message arrives at most once, and in its publisher's order. It is never stored or relayed, so it misses a peer
+//! without a connection. A full queue drops it: neither a publisher nor a connection ever waits.
+//!
+//! Every peer gets a published message, because tracking remote subscriptions would need state that survives lost
+//! messages.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};

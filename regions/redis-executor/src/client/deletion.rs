@@ -1,7 +1,8 @@
 //! A framework clears its cache with one `DEL` of 100,000 keys, which no change holds.
 //!
 //! Outside a transaction, such a deletion works in steps, and other writers get turns between them. Each step is a
-//! pipeline with one `DEL` for each key, so the leader or a home takes as many as fit its turn.
+//! pipeline with one `DEL` for each key, so the leader or a home takes as many as fit its turn. The client's region
+//! drives the steps, so a home sees only ordinary pipelines, each within its timeout.
 
 use core::time::Duration;
 

@@ -2,7 +2,8 @@
 //! So a connection remembers what it has read and written, for its later reads, its messages and `WAIT`.
 //!
 //! Each database has its own session, so a home that lags or is lost delays no other database. The last write to a
-//! database follows the earlier ones, so it stands for all of them.
+//! database follows the earlier ones, so it stands for all of them. A read records only the versions of its keys: the
+//! vector of a whole view would make a lagging region wait for changes that the client never saw.
 
 use tombolo_causality::{Dot, Session, VersionVector};
 use tombolo_region::{Backlog, CheckedView, RestrictedRegion};

@@ -2,7 +2,8 @@
 //!
 //! A void write can escape this check. A client watches a balance of 100, and then reads 150 from a write that a
 //! failover voids. The home has the watched version again, and `EXEC` would store 151. So a command that sees a watched
-//! key compares its version too, and a difference aborts the transaction.
+//! key compares its version too, and a difference aborts the transaction. Aborting at every failover would be simpler,
+//! but most failovers void nothing.
 
 use core::iter::zip;
 use std::collections::BTreeMap;

@@ -7,8 +7,12 @@
 //! ```
 //!
 //! Each attempt is tied to one reign, and fails at once without its home. A write that goes to another region is a
-//! [`Sending`]: the home records its replies, and looks for those of earlier sendings before it executes a resend.
-//! A write in the home's own region has no key and no record.
+//! [`Sending`]: the home records its replies, and looks for those of earlier sendings before it executes a resend. A
+//! write in the home's own region has no key and no record.
+//!
+//! The sender waits between attempts, and the home does not, so a command can be dropped once its connection has
+//! closed. No resend follows a failover that merges stranded writes, because the first sending could still arrive and
+//! count twice.
 
 use core::time::Duration;
 use std::sync::Arc;

@@ -2,6 +2,9 @@
 //!
 //! So a text is measured and its memory reserved before it is loaded. A caller releases its lock while it waits,
 //! because those behind it may hold the memory. A text that exceeds the region's whole bound is never loaded.
+//!
+//! Scans and feeds show `null` for such a text. An error would stop their readers at that item for ever, and an entry
+//! without a value would look like a deletion.
 
 use tombolo_actors::SubmitError;
 use tombolo_datatypes::ItemState;

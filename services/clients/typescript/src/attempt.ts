@@ -120,6 +120,7 @@ async function attempt(options: ClientOptions, region: Region, call: Call, sessi
     return reply;
 }
 
+/** A region forbids caches to store a form's answer. A poll by GET keeps "no-store", as earlier releases need it. */
 function asForm(call: Call): Call {
     const [target = "", body] = call.target.split("?");
     const headers = { ...call.headers, "Content-Type": "application/x-www-form-urlencoded" };

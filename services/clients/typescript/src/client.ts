@@ -285,6 +285,7 @@ export class Client {
     }
 
     #write(method: string, table: string, key: string, options: ItemWriteOptions, body?: string): Promise<unknown> {
+        // The key travels in the query, because proxies and `fetch` rewrite paths.
         return this.#cluster.call(writeCall(method, tablePath(table, "item"), body, { ...options, key }, [table]));
     }
 

@@ -2,6 +2,7 @@
 //
 // On a train, the token function cannot renew a login, and a captive portal answers 403. An ordinary call fails with
 // such an error, so that its caller can decide. A feed has no such caller, so it takes both for an outage.
+// A watch also outlives a refused certificate, because that is how a portal answers `https`.
 
 import { type Call, Failure, type Region, type Reply, TIMEOUT_MS, sender } from "./attempt.js";
 import { type Cluster, pause } from "./cluster.js";

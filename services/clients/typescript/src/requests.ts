@@ -54,6 +54,7 @@ export function queryCall(table: string, index: string, options: QueryOptions, q
     return { ...readCall(tablePath(table, "indexes", index), rest, { ...range, ...query }), cache: "default" };
 }
 
+/** A browser keeps a preflight for one URL, and each poll has another position. So a poll goes as a form. */
 export function changesCall(since: string, options: ChangesOptions & ReadOptions): Call {
     return { ...readCall("/v1/changes", options, { since }), requires: ["changes", "next"], prefersForm: true };
 }

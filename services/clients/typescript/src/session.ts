@@ -1,7 +1,8 @@
 // A session holds the tokens that cover all answers so far.
 //
-// Concurrent calls get tokens of which none covers the others, so keeping only the last would lose writes. A call
-// sends all tokens. The region joins them, and the token of its answer replaces those that were sent.
+// Concurrent calls get tokens of which none covers the others, so keeping only the last would lose writes. The client
+// cannot merge them, because they are opaque and signed. So a call sends all tokens. The region joins them, and the
+// token of its answer replaces those that were sent.
 //
 // A session that gives up lost changes begins a new era. The answer to a call of an earlier era would bring them back.
 

@@ -1,4 +1,5 @@
-// These are the shapes of options and answers. They have the names of the REST API.
+// These are the shapes of options and answers. They have the names of the REST API. So the manual describes both at
+// once, and a new field needs no new client.
 
 export type Json = null | boolean | number | string | Json[] | { [name: string]: Json };
 export type Consistency =

@@ -1,7 +1,8 @@
 //! PouchDB asks for `doc_count` after each batch that it replicates. A scan for each answer would cost too much.
 //!
-//! So a *tally* counts the documents of one table that a caller may read. It follows the feed like a client, and keeps a hash
-//! of each id, so only its first count reads the whole table.
+//! So a *tally* counts the documents of one table that a caller may read. It follows the feed like a client, and keeps
+//! a hash of each id, so only its first count reads the whole table. A stored counter would cost each write, and could
+//! not serve every key prefix.
 //!
 //! The cache cannot hold every user's tally. An evicted one is counted again from that user's documents alone.
 

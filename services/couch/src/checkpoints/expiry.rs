@@ -2,11 +2,15 @@
 //! A device that does return compares all documents again.
 //!
 //! A device with nothing new reads its checkpoint and writes none. Writing it again would change its revision and its
-//! author, which decides who may show its sessions. So a read leaves a *receipt*: a local document beside the checkpoint.
-//! Each region deletes the checkpoints whose write and receipt are both old. Those are ordinary changes.
+//! author, which decides who may show its sessions. So a read leaves a *receipt*: a local document beside the
+//! checkpoint.
+//!
+//! Each region deletes the checkpoints whose write and receipt are both old. It judges by the time up to which it has
+//! all members' writes, because a member that is away may have receipts. The deletions are ordinary changes, because
+//! deadlines would miss the checkpoints of earlier releases.
 //!
 //! Earlier releases leave no receipts. So a table's idle times count from its *first receipt*, which is written once
-//! all members run this release. An application's own local documents never expire.
+//! all members run this release. An application's own local documents never expire, because it could not rebuild them.
 
 #[cfg(test)]
 mod tests;

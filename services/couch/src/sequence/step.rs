@@ -1,7 +1,14 @@
 //! A client may be one change behind, or a million, and the journal may no longer have them.
 //!
 //! A *step* finds the next documents after a sequence, with a bounded number of reads. It takes their keys from the
-//! journal if that is cheaper, and otherwise scans the table.
+//! journal if that is cheaper, and otherwise scans the table. The journal has the changes of all users, so a scan
+//! bounds the cost by the client's own documents. An index of each key prefix's last change would spare the scan, but
+//! would cost every write.
+//!
+//! A document is never put off because it changes again later: the client's next region may have only the first change.
+//!
+//! Only the journal names a document that was repaired after damage. A scan leaves it out if its version is within the
+//! base.
 
 use std::collections::BTreeSet;
 

@@ -1,9 +1,11 @@
 //! A message waits until this region shows its publisher's writes.
 //!
-//! A client sends `SET price 2` and `PUBLISH changed price`. The message can reach a region before the write does, and a
-//! cache that reloads on it would keep the old price for good. So a message that cannot wait is dropped.
+//! A client sends `SET price 2` and `PUBLISH changed price`. The message can reach a region before the write does, and
+//! a cache that reloads on it would keep the old price for good. So a message that cannot wait is dropped. Waiting for
+//! acknowledgements at the publisher instead would add a round trip.
 //!
-//! It also waits behind the earlier messages of its connection, and those of its region on its channel. Others pass it.
+//! A message also waits behind the earlier messages of its connection, and those of its region on its channel. Others
+//! pass it.
 
 use core::time::Duration;
 use std::collections::HashSet;

@@ -58,7 +58,7 @@ impl RedisConnection<'_> {
                 let masters = masters.map(|(name, at)| self.describe_master(name.as_bytes(), &at));
                 Ok(Reply::Array(masters.collect()))
             }
-            // The other regions are masters too, and far away.
+            // The other regions are masters too, and far away. A client that read there would miss its own writes.
             ("replicas" | "slaves", [_]) => Ok(Reply::Array(Vec::new())),
             ("sentinels", [name]) => {
                 let others = server.other_sentinels(name, socket);

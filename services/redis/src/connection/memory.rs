@@ -1,8 +1,10 @@
 //! A thousand clients that each stay within their own limit could still exhaust the memory. So a connection reserves
-//! its buffers from the region's budget, and reads nothing while it waits for them.
+//! its buffers from the region's budget, and reads nothing while it waits for them. RESP announces no total length, so
+//! the reservation grows with the request.
 //!
 //! If the wait is too long, it refuses the request that is arriving. It closes only if no refusal would free its
-//! memory, or if its client has stalled while others wait.
+//! memory, or if its client has stalled while others wait. A stalled client's unread reply would keep all other long
+//! replies out.
 
 use core::time::Duration;
 

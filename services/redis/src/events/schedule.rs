@@ -1,5 +1,8 @@
-//! A million sessions have a million deadlines, and only the next ones matter. The schedule holds those before a
-//! bound. Writes keep them exact, and a page from storage moves the bound on.
+//! A million sessions have a million deadlines, and only the next ones matter. The schedule holds those before a bound.
+//! Writes keep them exact, and a page from storage moves the bound on.
+//!
+//! A timer for each key would take too much memory, and the expiry sweep comes too late, because it waits for all
+//! regions.
 //!
 //! ```text
 //! storage, writes ─▶ upcoming ─ its time comes ─▶ passed ─ no renewal is on its way ─▶ announced

@@ -1,8 +1,12 @@
 //! `PUBSUB NUMSUB` must count the subscribers of other regions without a round trip, over links that lose messages.
+//! socket.io sends it on the connection that publishes, so a round trip would hold up its messages.
 //!
 //! So each region keeps a copy of its peers' counts. A sender has one update under way, and repeats it until the peer
 //! confirms it. Changes gather meanwhile, and a channel that comes and goes in that time costs nothing. If either side
 //! has restarted, the sender begins a new copy.
+//!
+//! The counts end with their process, so they are not in the log. A channel travels as a digest of 8 bytes, so a long
+//! name costs no more, but `PUBSUB CHANNELS` cannot list the channels of other regions.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,11 @@
 //! A client that has found its master asks no sentinel again. It must be told of a new one, or lose its connection.
 //!
-//! Jedis follows the `+switch-master` of any sentinel. node-redis ignores that, and asks again after `sdown` or `odown`.
+//! Jedis follows the `+switch-master` of any sentinel. node-redis ignores that, and asks again after `sdown` or
+//! `odown`.
+//!
+//! A region that is not ready closes its connections. `READONLY` would move only some libraries, and would hide `OOM`
+//! from direct clients. A successor keeps its connections when the named region returns, because it cannot tell its own
+//! clients from that region's.
 
 use core::time::Duration;
 use std::collections::BTreeMap;

@@ -131,7 +131,8 @@ impl ProviderConnection {
                 }
             }
             (ProviderMessage::Close, Some(document)) => document.handle_close(),
-            // No hook runs here. Hocuspocus's own server drops a stateless message too, unless it has one.
+            // No hook runs here. Hocuspocus's own server drops a stateless message too, unless it has one. Passing it
+            // on would let one editor speak as the server to all others.
             (ProviderMessage::Stateless, _) | (_, None) => {}
         }
         Ok(())

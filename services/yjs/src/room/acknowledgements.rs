@@ -2,6 +2,9 @@
 //!
 //! The provider sets that count to one when it sends its state vector, and adds one for each update. Its room counts
 //! along. It acknowledges them after the round's write, and only while it expects no missing edits from that editor.
+//!
+//! The provider takes its last acknowledgement for `synced`, and many applications then fill an empty document with a
+//! template. So no acknowledgement may overtake the answer to a state vector.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,8 +1,11 @@
 //! A Redis key holds a string, a hash, a set, a sorted set, a list or a stream.
 //!
-//! Every change writes the root cell, which decides the kind, the deadline and a string's value. Each element has a
-//! leaf for its values and one for its increments. A removal replaces the writes that it has seen, so a concurrent
-//! write survives it. docs/design/redis.md gives the reasons.
+//! Every change writes the root cell, which decides the kind, the deadline and a string's value. So a plain string has
+//! no leaves. Each element has a leaf for its values and one for its increments. The two are separate, so that pruning
+//! a lost value drops no increment.
+//!
+//! A removal replaces the writes that it has seen, so a concurrent write survives it. A removed element leaves no
+//! tombstone, because a queue would otherwise have to skip all its popped elements.
 
 mod amount;
 mod block;

@@ -6,8 +6,12 @@
 //!      └─ 2-e ── 3-f    deleted, and kept for ever
 //! ```
 //!
-//! Each link to a parent and each body is a cell, so trees merge as the union of their paths. A leaf is a body
-//! without a child. The join drops nothing: the writer names the old bodies and the deep links that it removes.
+//! Each link to a parent and each body is a cell, so trees merge as the union of their paths. A leaf is a body without
+//! a child. The join drops nothing: the writer names the old bodies and the deep links that it removes. A join that cut
+//! at a depth, or kept only the latest bodies, would not be associative.
+//!
+//! Attachments live in the item, so the state file rewrites them with their document. Separate items would need
+//! reference counts across regions, and a repair or a backup could then have a revision without its bytes.
 //!
 //! An item under a [`Checkpoint`]'s key has no tree, only its root cell.
 

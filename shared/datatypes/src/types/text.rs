@@ -1,8 +1,9 @@
 //! A text holds the updates of one Yjs document. They are opaque here: only readers interpret them.
 //!
-//! The root cell holds the latest edits and deletions, and decides whether the item exists. A deletion only hides
-//! the updates until the item is collected, because a concurrent edit needs them. A compaction replaces updates
-//! and leaves the root alone, so it neither revives an item nor outdates a version.
+//! The root cell holds the latest edits and deletions, and decides whether the item exists. A deletion only hides the
+//! updates until the item is collected, because a concurrent edit names its neighbours in them. For the same reason, a
+//! text that is created again before then keeps the old structure, marked as deleted. A compaction replaces updates and
+//! leaves the root alone, so it neither revives an item nor outdates a version.
 
 mod operation;
 mod updates;

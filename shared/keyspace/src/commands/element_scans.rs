@@ -4,8 +4,9 @@
 //! bucket. Each page visits all elements.
 //!
 //! A large collection is scanned by name, and a cursor is the hash of the next name. The server remembers that name, so
-//! a page visits only its own elements. Another server searches for the hash. If that element is gone too, the scan begins
-//! again by buckets. Only then can it return an element twice, which Redis allows. It never misses one.
+//! a page visits only its own elements. Another server searches for the hash. If that element is gone too, the scan
+//! begins again by buckets. Only then can it return an element twice, which Redis allows. It never misses one. An index
+//! by hash would need no remembered names, but every element and every write would pay for it.
 
 use tombolo_datatypes::redis::{Kind, score_of};
 use tombolo_replication::RunningHash;

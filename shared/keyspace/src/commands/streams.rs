@@ -1,6 +1,7 @@
 //! These commands work on streams.
 //!
-//! Two regions cannot both deliver an entry once, or both take one explicit id. So those commands need a home.
+//! Two regions cannot both deliver an entry once, or both take one explicit id. So those commands need a home. A
+//! group's position is one id, so without a home it would also skip an entry that arrives late.
 
 mod claims;
 mod entries;

@@ -3,6 +3,9 @@
 //! So a region evicts its *debt*: the excess that its own clients have added. Its writers wait while that is large.
 //! Some excess is nobody's debt, as after a lowered bound. The regions take turns at that, the latest writers first,
 //! and each stands back while an earlier one evicts.
+//!
+//! All writers see the same oldest keys, and three evictions of one key free its space once. So each prefers a share of
+//! the keys, by hash. Fixed shares would let an idle region evict what the others read.
 
 use std::collections::BTreeMap;
 

@@ -2,7 +2,8 @@
 //!
 //! An index has the keys in the order of their last writes, and a cursor moves along it. A key that was read since
 //! waits in a queue until the cursor has passed that time. This order is exact while the queue has room. A full queue
-//! drops its latest keys, and a second cursor samples the passed part of the index for them.
+//! drops its latest keys, and a second cursor samples the passed part of the index for them. A random sample of rows
+//! would meet mostly tombstones while a region is away, and neighbouring keys often have the same age.
 //!
 //! A wrong clock leaves keys whose last write lies in the future. They rank by their last read alone. The cursor would
 //! reach them last, so a third one goes round them at the end of the index.

@@ -5,6 +5,9 @@
 //!
 //! A record alone is not enough. A second sending may find the list empty and write nothing, and the first may arrive
 //! later and pop a job that nobody gets. So a sending is valid in one reign only, and only until a later one has come.
+//! The home keeps the latest sending in memory. Recording it in an empty change would cost a new format and a write.
+//!
+//! A first sending reads no ledger, because its key is random and new. Only its record has a cost.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -63,6 +66,9 @@ impl Sending {
 
 impl RecordedReplies {
     /// The longest replies that one change records.
+    ///
+    /// Only this limit and the record's short life bound the replies. They take no room from the values of REST's
+    /// idempotency keys, which fill their share for a day: either kind would displace the other.
     pub const BYTES_MAX: usize = 2 << 20;
 
     /// The life of their record. It outlasts every sender's wait, so no setting shortens it.

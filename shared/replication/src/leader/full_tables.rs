@@ -1,7 +1,8 @@
 //! A cache that evicts only keys with a TTL can fill up with others. The leader then refuses every write that may store
-//! data in it, whichever protocol that came by.
+//! data in it, whichever protocol that came by. Only the leader knows whether a script adds or removes.
 //!
-//! The leader counts no keys, so it asks the region whether such a table is full.
+//! The leader counts no keys, so it asks the region whether such a table is full. Only the keys without a TTL count for
+//! that, so no write is refused while evictions could still make room.
 
 use core::fmt::Debug;
 use std::sync::Arc;

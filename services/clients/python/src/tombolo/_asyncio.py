@@ -1,5 +1,8 @@
 """The runtime of `AsyncClient` uses asyncio's sockets, and h11 for HTTP.
 
+The client must know whether a request was sent, and nothing below it may repeat one or keep a user's cookies. h11 only
+parses, and has no dependencies. It is an extra, so `Client` needs none.
+
 A connection returns to its pool only after a complete answer. A cancelled call closes its own, so no other call can
 read its answer.
 """

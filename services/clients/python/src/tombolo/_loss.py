@@ -2,6 +2,9 @@
 
 `stale_replica` alone proves no loss. It also answers a bound on staleness, a version, a position of the feed, and a
 home that is behind. The list of tables depends on the session alone, and a region that is behind forwards it.
+
+The client cannot take single changes out of a token. So it replaces a lost session by the tokens of scans, each of
+which covers the whole view of a reachable region.
 """
 
 from collections.abc import Iterable

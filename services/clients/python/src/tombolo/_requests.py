@@ -77,6 +77,7 @@ def change_table(method: str, name: str, definition: Definition | None = None, e
 
 
 def write_item(method: str, table: str, key: str, body: bytes | None, options: Mapping[str, Any]) -> Call:
+    # The key travels in the query, because proxies rewrite paths.
     return write(method, table_path(table, "item"), body, {**options, "key": key}, [table])
 
 

@@ -1,4 +1,7 @@
-"""These are the shapes of options and answers. They are plain dictionaries, with the names of the REST API."""
+"""These are the shapes of options and answers. They are plain dictionaries, with the names of the REST API.
+
+So the manual describes both at once, and a new field needs no new client.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, Literal, NotRequired, Required, TypedDict

@@ -3,6 +3,7 @@
 It asks only while its consumer waits. So nothing piles up behind a slow consumer, whose next result is the latest.
 A page of the feed without `more` shows all its items as of one moment, so the list then has only whole transactions.
 The feed has no entry for an item that a new JWT reveals or hides, so other grants make the query run again.
+The watch compares digests of the grants, because a run for each new JWT would repeat the download at every renewal.
 """
 
 import math

@@ -2,6 +2,7 @@
 //! room for as many keys then gets the same requests.
 //!
 //! `TOMBOLO_CACHE_KEYS` sets the keys that fit. With it, the regions are 20 ms apart, and no client waits for them.
+//! Redis dates a use only to the second, so a short run understates its hits.
 
 use core::time::Duration;
 use std::thread;

@@ -1,6 +1,9 @@
 //! An editor repeats a refused update on every connection, and all its later typing waits behind it.
 //!
 //! So the user must have a way out: content that is deleted counts against no limit, unless the table keeps history.
+//!
+//! If the item is full, the room tries a compaction with the update, and writes the update if that fits. Writing its
+//! deletions first would lose an image whose replacement is then refused.
 
 use actix_web::web::Bytes;
 use tombolo_region::memory::Account;

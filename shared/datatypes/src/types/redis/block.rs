@@ -2,11 +2,16 @@
 //!
 //! So such a write changes a *block*: a leaf with [`Levels`], which merge by their maximum. A register of a HyperLogLog
 //! is such a level. A bit's level rises with each flip, and is odd while the bit is 1, as in "A Low-Cost Set CRDT Based
-//! on Causal Lengths" (Yu, Rostad, 2020).
+//! on Causal Lengths" (Yu, Rostad, 2020). If blocks merged by "or", no bit could be cleared while another region writes
+//! its block.
 //!
 //! A write carries its whole block, and replaces the writes that it has merged. So it survives a concurrent `DEL` with
 //! the block's earlier levels. Levels begin again after the `DEL`, and must not lose to those: they get a later
-//! *generation*, whose bits show over those of earlier ones.
+//! *generation*, whose bits show over those of earlier ones. A generation never absorbs an earlier one, or it would
+//! hide that one's concurrent flips.
+//!
+//! An exact `DEL` would need a leaf for each bit, or a record of the whole bitmap that later writes pass on. A `DEL`
+//! that always wins would discard acknowledged writes for as long as a link is cut.
 
 use core::ops::Range;
 use std::borrow::Cow;
@@ -58,6 +63,9 @@ pub struct Block {
 
 impl BlockKind {
     /// Returns the bits or the registers of one block.
+    ///
+    /// A leaf takes a few hundred bytes of memory, so smaller blocks would cost mostly that. Larger ones would lengthen
+    /// each change, and keep more through a concurrent `DEL`.
     pub const fn slots(self) -> usize {
         match self {
             Self::Bits => 1024,

@@ -1,10 +1,13 @@
 //! A removal names the writes that it has seen, but `DEL` of a million elements would then fit no change.
 //!
-//! So a large removal is a *clearing*: it names its author's version of the key, and removes the leaf writes within that.
-//! A join draws the same conclusion from a state that has seen a write and lacks it. Concurrent writes survive.
+//! So a large removal is a *clearing*: it names its author's version of the key, and removes the leaf writes within
+//! that. A join draws the same conclusion from a state that has seen a write and lacks it. Concurrent writes survive,
+//! whereas a new generation of the key would lose them. A large trim of a stream is a clearing too, because a stored
+//! least id would remove entries that the trim has not seen.
 //!
-//! A clearing records no resets, so a share that goes on concurrently keeps its earlier total. A key with increments
-//! therefore lists its removals as long as it is no larger than an item of another type.
+//! A clearing records no resets, which would take a tombstone for each element. So a share that goes on concurrently
+//! keeps its earlier total. A key with increments therefore lists its removals as long as it is no larger than an item
+//! of another type.
 
 use core::ops::RangeInclusive;
 use std::sync::Arc;

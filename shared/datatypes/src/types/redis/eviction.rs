@@ -2,9 +2,11 @@
 //! that a conflict.
 //!
 //! So an *eviction* only removes the writes that its author has seen, lost ones too. It leaves no stamp of a deletion.
+//! A concurrent `HSET` therefore leaves a partial hash, as it does in Redis just after an eviction.
 //!
 //! A concurrent `PERSIST` carries no data, and so could not keep a key that was removed. Where it must, the eviction is
-//! an *early expiry*: it only moves the deadline, and the sweep removes the data later.
+//! an *early expiry*: it only moves the deadline, and the sweep removes the data later. The key stays on disk until
+//! then. A `PERSIST` that wrote the whole key again would beat a concurrent `SET`, and fail on a large collection.
 
 use std::sync::Arc;
 

@@ -1,4 +1,7 @@
 //! These rules derive a key's kind, string and deadline from its root cell.
+//!
+//! In other data types, a concurrent write without a deadline keeps the item. Here an `INCR` that has missed an
+//! `EXPIRE` would then lock a rate limiter for ever. So Redis keys have their own rule, in which the `EXPIRE` decides.
 
 use tombolo_causality::HybridTimestamp;
 

@@ -1,7 +1,8 @@
 //! Two regions run `RPUSH` on one list at once, so an index cannot name an element.
 //!
 //! A list orders its elements by position: a fraction in base 64, which ends in a random tag. The tag keeps concurrent
-//! writes apart. No element ever moves, because a move would undo a concurrent pop.
+//! writes apart, and a replica's id would not do so after a fork. Renumbering would keep positions short, but no
+//! element ever moves: a move would undo a concurrent pop, and two regions that renumber would double the list.
 //!
 //! A push counts the first eight digits up or down. An insertion divides a gap. Halving it would cost a bit each time,
 //! so an insertion leaves most of the gap on the side where its [`InsertionHistory`] expects the next one.

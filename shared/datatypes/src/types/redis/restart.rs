@@ -1,6 +1,7 @@
 //! A write to an expired collection removes all elements that its author has seen, and starts the key again.
 //!
-//! Its delta has no mark for that. So a region recognizes such a write by its effect.
+//! That write is no `DEL`, because it must not beat a concurrent `SET`. Its delta has no mark of its own either, so a
+//! region recognizes such a write by its effect.
 
 use tombolo_causality::Dot;
 

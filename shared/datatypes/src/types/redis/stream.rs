@@ -1,7 +1,8 @@
 //! A stream has entries, a last id, and groups with consumers and pending entries. `XACK` must touch only one of them.
 //!
 //! So each is an element of its own, which merges as a hash's field does. The names are text, and sort so that every
-//! list that a command reads is one range of ranks:
+//! list that a command reads is one range of ranks. Two ranks give its length, so no count is stored that a merge could
+//! falsify. A pending entry has two elements, so that neither `XACK` nor a consumer's history has to search.
 //!
 //! | name | value |
 //! |---|---|

@@ -1,7 +1,10 @@
 //! `GETBIT` must not build a megabyte, but a string's bytes lie in several cells. So readers compose what they need.
 //!
 //! The parts apply in one order, as if the commands had run in it: the winning `SET`, the increments, the registers of
-//! `PFADD`, and the bits of `SETBIT`. Registers that meet a value which is no HyperLogLog have lost.
+//! `PFADD`, and the bits of `SETBIT`. Registers that meet a value which is no HyperLogLog have lost. Once a key has
+//! bits, a command that would change an earlier part sets the whole string instead.
+//!
+//! Bitmaps and HyperLogLogs are no kinds of their own, because clients also apply `GET` and `SETRANGE` to them.
 
 use core::iter::successors;
 use core::ops::Range;

@@ -46,6 +46,9 @@ pub struct KeyWrite {
     /// The key's deadline after the change, in ms since 1970.
     pub deadline: Option<u64>,
     /// The stamp of the latest deletion that the author had seen. Earlier values have lost.
+    ///
+    /// Each write passes this stamp on, because it replaces the deletion's tombstone, which other regions may have
+    /// collected already. An earlier `SET` that arrives late must still lose.
     pub deleted: HybridTimestamp,
 }
 

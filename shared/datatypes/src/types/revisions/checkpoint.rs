@@ -1,6 +1,7 @@
 //! A checkpoint records how far a client has replicated. CouchDB calls it a local document.
 //!
-//! It is an item of the same table, so a client finds it in every region. It has no history, no conflicts and no
+//! It is an item of the same table, so a client finds it in every region. It is dropped with the table, obeys a key
+//! prefix, and reaches another region only after the revisions that it covers. It has no history, no conflicts and no
 //! visible value. The latest write wins, and a deleted checkpoint is collected.
 
 use super::{RevisionError, RevisionsDelta, RevisionsState};

@@ -1,8 +1,8 @@
 //! A writer adds revisions to a copy of a tree, trims it, and returns the difference as a delta.
 //!
-//! The delta names a blob by a stub if a body of the tree holds it. Every receiver then finds the bytes: a change
-//! that removes a body passes each of its blobs to a new body or to a tombstone, and a tombstone outlives all
-//! concurrent changes.
+//! The delta names a blob by a stub if a body of the tree holds it. Every receiver then finds the bytes: a change that
+//! removes a body passes each of its blobs to a new body or to a tombstone, and a tombstone outlives all concurrent
+//! changes. The writer never names a tombstone's blob by a stub, because other regions may have collected that.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,6 +24,9 @@ const TREE_ITEMS_MAX: usize = 16;
 /// The size of a whole tree under any settings: half of the largest item that regions transfer.
 const TREE_BYTES_MAX: usize = 256 << 20;
 /// The size of a tree's released blobs. Regions can transfer that beside the largest tree.
+///
+/// If they counted against the tree's limit, they would fill a document that never holds more than one drawing. Without
+/// any limit, the item could outgrow a state transfer while a member is away, and that member could then never return.
 const RELEASED_BYTES_MAX: usize = 128 << 20;
 /// Released blobs of this size do not wait for the regular collection.
 pub(super) const EARLY_COLLECTION_BYTES: usize = 32 << 20;

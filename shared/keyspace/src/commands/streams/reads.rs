@@ -1,4 +1,7 @@
-//! `XREAD` and `XREADGROUP` read several streams. A poll that finds no new entry writes nothing.
+//! `XREAD` and `XREADGROUP` read several streams.
+//!
+//! A poll that finds no new entry writes nothing. A thousand idle consumers that poll ten times a second would
+//! otherwise make 864 million changes a day.
 
 use core::ops::Range;
 

@@ -1,6 +1,7 @@
 //! Two regions run `XADD key *` in the same millisecond, and must not pick the same id.
 //!
-//! So without a home, the last three digits of a sequence are the region's *tag*, as in `1700000000000-2417`.
+//! So without a home, the last three digits of a sequence are the region's *tag*, as in `1700000000000-2417`. A tag in
+//! the high bits would be rounded, because clients parse both parts of an id as doubles.
 
 use core::fmt;
 use std::collections::BTreeSet;
@@ -62,8 +63,9 @@ impl StreamId {
 
     /// Returns the tag of `region`, which no other of `members` has.
     ///
-    /// It is a hash of the name, so it outlasts changes of the members. Of two names with one hash, the later takes
-    /// the next free tag.
+    /// It is a hash of the name, so it outlasts changes of the members. Of two names with one hash, the later takes the
+    /// next free tag. So two regions share a tag only while one lacks a change of the members that involves such names.
+    /// Equal ids are then a recorded conflict.
     pub fn tag(region: RegionId, members: impl Iterator<Item = RegionId>) -> u64 {
         let earlier: BTreeSet<_> = members.filter(|member| *member < region).collect();
         let mut taken = BTreeSet::new();
