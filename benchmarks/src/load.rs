@@ -1,8 +1,10 @@
 //! Generates closed-loop load: each connection sends its next request after the last response.
 //!
-//! The load shares the machine with the server, so it uses one thread and prepared requests. It does not
-//! correct for coordinated omission, unless it has a fixed rate. A write to an overloaded region is repeated; any
-//! other refusal ends the load.
+//! The load shares the machine with the server, so it uses one thread and prepared requests. All stores get this
+//! socket loop instead of their own client libraries, so that none pays for a heavier client.
+//!
+//! The load does not correct for coordinated omission, unless it has a fixed rate. A write to an overloaded region is
+//! repeated; any other refusal ends the load.
 
 mod client;
 mod dialect;

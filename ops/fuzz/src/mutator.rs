@@ -1,4 +1,7 @@
 //! The mutator derives corrupt inputs from seeds, deterministically. It knows neither formats nor coverage.
+//!
+//! The mutator and the shrinker are our own. Under `cargo test`, `bolero` replays a corpus without mutating it, and
+//! seeds its other inputs from the operating system.
 
 use tombolo_simulation::Random;
 

@@ -70,6 +70,8 @@ impl Dialect {
     }
 
     /// Reads how near the server is to a wraparound. Its oldest database decides, also for the ids of shared locks.
+    ///
+    /// PostgreSQL itself warns only within the last 2% of the ids, which a busy region uses in hours.
     pub(crate) fn transaction_ids(
         self,
         connection: &SqlConnection,

@@ -2,6 +2,9 @@
 //!
 //! The other nodes must not take that region for theirs. So a founding leaves a row with its time, which also says
 //! whether an operator has asked for it. A region of an earlier release, or from a backup, has no such row.
+//!
+//! The operator's consent is in that row because a setting would stay on, and defeat the guard at the next loss. A
+//! file would reach only one node.
 
 use tombolo_settings::Settings;
 use tombolo_storage::database::{Area, DatabaseError, Selection};

@@ -1,8 +1,11 @@
 //! An operator may empty a database and restore it while its nodes run. One row of a node would fail that restore.
 //!
-//! Sessions outlive `DROP SCHEMA` and `TRUNCATE`, so a check at the login is not enough. A node examines its schema at
-//! its first call, before it takes the lease, and after each sign of a loss: a refusal, a failed fence, or a lease whose
-//! revision has gone back. Until the schema passes, no call reaches it.
+//! Sessions outlive `DROP SCHEMA` and `TRUNCATE`, so a check at the login is not enough. A node examines its schema
+//! at its first call, before it takes the lease, and after each sign of a loss: a refusal, a failed fence, or a lease
+//! whose revision has gone back. Until the schema passes, no call reaches it.
+//!
+//! An examination reads every table, so a regular one would make the lease wait for `VACUUM FULL`. The holder
+//! therefore does not notice if only `state` or `records` is emptied.
 
 mod admission;
 

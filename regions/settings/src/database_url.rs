@@ -1,7 +1,12 @@
 //! The URL of a database, in libpq's form. Only [`DatabaseUrl::reveal`] shows its credentials and parameters.
 //!
-//! Each part of a URL is another spelling of a parameter: `postgres://u@h/d` means `postgres://?user=u&host=h&dbname=d`.
-//! No error quotes a value, because a stray delimiter can move a part of the password anywhere.
+//! Operators try a URL with `psql`, and expect it to work here. The driver's parser lacks the `verify-*` modes, the
+//! certificates, `.pgpass` and the variables, and libpq would bring `OpenSSL` into a static binary. So the parser is
+//! our own.
+//!
+//! Each part of a URL is another spelling of a parameter: `postgres://u@h/d` means
+//! `postgres://?user=u&host=h&dbname=d`. No error quotes a value, because a stray delimiter can move a part of the
+//! password anywhere.
 
 mod hosts;
 mod options;

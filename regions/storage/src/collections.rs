@@ -6,7 +6,11 @@
 //!                      └─ on a miss: all pages ─────▲                      changed pages, head ◀─┘
 //! ```
 //!
-//! Nothing here knows an engine or a data type. docs/design/large-collections.md gives the reasons.
+//! The *head* takes the place of the row, so that a listing of keys loads no page. The *root row* is the item
+//! without its leaves, so the head stays small beside a long string or undo log. A revision tree or a text has only
+//! a root row, because revisions share their attachments and a text has no paths.
+//!
+//! Nothing here knows an engine or a data type. docs/design/storage.md gives the alternatives.
 
 mod cache;
 mod directory;

@@ -1,6 +1,7 @@
 //! An ordered map is a B+ tree whose clones share their nodes. A change copies only the way to its entry.
 //!
-//! Each node counts the entries beneath it, so finding the n-th entry or the rank of a key takes logarithmic time.
+//! Sorted sets and lists need ranks, which `immutable-chunkmap` lacks. So each node counts the entries beneath it,
+//! and finding the n-th entry or the rank of a key takes logarithmic time.
 
 mod diff;
 mod sharing;

@@ -8,6 +8,7 @@
 //! its first field. Entries depend only on the item's state, so every region derives the same ones.
 //!
 //! Both limits make an entry less precise, and neither removes it: an [`IndexSearch`] checks the item itself.
+//! Refusing the write would not be enough, because a merge can exceed any limit.
 
 mod combinations;
 mod search;

@@ -1,7 +1,8 @@
 //! This crate reads and writes RESP2 and RESP3, the protocol of Redis clients.
 //!
-//! A request is a flat array of strings, or a line of words. No input makes a parser reserve memory for bytes that
-//! have not arrived.
+//! A request is a flat array of strings, or a line of words. The parser is our own because it must read both, and
+//! skip an oversized request without keeping it. No input makes a parser reserve memory for bytes that have not
+//! arrived.
 
 mod decode;
 mod encoder;

@@ -1,7 +1,8 @@
 //! A pooler in transaction mode lends one session to many clients. It would lose our settings, and give them to others.
 //!
-//! No pooler announces its mode, so we watch it with queries that change nothing. A direct connection is served by
-//! the process that its login has announced. Otherwise two connections take turns, and each asks twice who serves it:
+//! No pooler announces its mode. A test setting would change a shared session, and newer poolers track prepared
+//! statements. So we watch it with queries that change nothing. A direct connection is served by the process that its
+//! login has announced. Otherwise two connections take turns, and each asks twice who serves it:
 //!
 //! ```text
 //! the pooler lends                first   second
@@ -9,6 +10,9 @@
 //! its sessions in turn            7 8               shared
 //! a session for good              7 7     8 8       not shared
 //! ```
+//!
+//! A pooler could pass if it returns each client's previous session whenever that is free. So could one that changes
+//! its mode later, because only new connections are checked.
 
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
@@ -31,7 +35,7 @@ const QUEUE_TIME: Duration = Duration::from_millis(500);
 /// A pooler's mode can change while it runs, so a verdict expires.
 const VERDICT_LIFETIME: Duration = Duration::from_mins(1);
 /// RDS Proxy is safe, because it pins a session to the client that sets something. It also pins one for a statement
-/// above this size, which lets it pass the check.
+/// above this size, which should let it pass the check. This is untested.
 const PINNING_BYTES: usize = 16 << 10;
 
 #[derive(Debug)]

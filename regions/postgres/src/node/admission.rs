@@ -1,5 +1,9 @@
 //! An empty database may be a new one, or one that waits for its restore. Only a node's memory tells them apart.
 //!
+//! A region that is founded too early would answer 404 for data that exists, and its rows would collide with the
+//! dump's. So a node that has seen the region's data founds it anew only with the operator's consent. That holds even
+//! if peers could refill the region, because the dump may hold writes that they never got.
+//!
 //! This module compares that memory with the schema, and says whether the node works, founds the region or waits.
 
 use tombolo_settings::Settings;
@@ -109,7 +113,8 @@ impl NodeMemory {
         self.known.is_some() || self.has_seen_restore
     }
 
-    /// An earlier founding can only have come back with a restore.
+    /// An earlier founding can only have come back with a restore. A wrong clock of the database can make a node
+    /// accept another node's founding, or wait without need. It never makes this node found a region.
     fn accepts(&self, founding: Founding) -> bool {
         founding.founder == Founder::Operator
             || self.known.is_none_or(|known| founding.at_ms <= known.founded_at_ms)

@@ -1,7 +1,11 @@
 //! The `PG*` variables supply what a URL leaves out. For example, `postgres://` takes its host from `PGHOST`.
 //!
-//! A variable may be meant for another program. So one that we cannot follow is an error only if it would protect
-//! the connection or choose the server. Otherwise it is a warning.
+//! A variable may be meant for another program. So one that we cannot follow is an error only if it would protect the
+//! connection or choose the server. Otherwise it is a warning.
+//!
+//! Such a variable must not lead a region to an empty database. For `PGUSER` and `PGDATABASE`, the server can tell
+//! whether the URL alone finds the region. For `PGPORT` it cannot, because a server that is down looks like one that
+//! never existed. So `PGPORT` does not apply to a URL that names its host.
 
 use std::ffi::OsString;
 use std::fmt;

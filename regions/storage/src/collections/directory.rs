@@ -44,6 +44,8 @@ impl PageKeys {
 }
 
 /// The hash and the length of a page, or the sum of those of many pages.
+///
+/// A write updates the sum from its changed pages alone, and a load still detects a missing, stale or foreign page.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct PageSum {
     pub(super) hash: u128,

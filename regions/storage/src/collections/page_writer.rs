@@ -1,8 +1,11 @@
 //! A layer holds the whole new state of a large item, of which little has changed. The page writer compares it with
 //! the stored state in the cache, and encodes only the pages that differ.
 //!
-//! It yields one page at a time, so that an engine can bound its transactions. It reads no page: if the cache lacks
-//! the stored state, it writes all pages anew.
+//! A page holds both versions of a leaf that a tentative write has changed. To replay those writes instead, a load
+//! would need the resolver and the horizon of their time.
+//!
+//! The writer yields one page at a time, so that an engine can bound its transactions. It reads no page: if the cache
+//! lacks the stored state, it writes all pages anew, which is cheaper than loading them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,7 +20,7 @@ use super::directory::{LeafPage, PageDirectory, PageSum};
 use super::{CollectionCache, PageKeys};
 use crate::StorageError;
 
-/// The size of a piece of the root row, in pages.
+/// The size of a piece of the root row, in pages. redb would copy one huge value at each write to a neighbouring key.
 const PIECE_PAGES: usize = 16;
 /// A page that shrinks below this part of its size merges with the next one.
 const MERGED_SHARE: usize = 4;

@@ -1,13 +1,17 @@
 //! The lease makes one node the writer of its region's database.
 //!
-//! The database checks the holder with every write, so no clock decides what is stored. Time matters only for what the
-//! holder answers from memory. A candidate waits for one duration after it has seen a renewal. The holder trusts that
-//! renewal for seven eighths of the duration, from before it was sent.
+//! The database checks the holder with every write, so no clock decides what is stored. Time matters only for what
+//! the holder answers from memory. A candidate waits for one duration after it has seen a renewal. The holder trusts
+//! that renewal for seven eighths of the duration, from before it was sent.
 //!
 //! ```text
 //!  valid ── no renewal in time ──▶ lapsed ── two more durations ──▶ ended ◀── fenced
 //!    ▲────────── renewal ────────────┘
 //! ```
+//!
+//! A lapsed holder refuses clients and sends no frame to peers, so it cannot vote or answer a quorum beside its
+//! successor. This needs a monotonic clock that runs during a freeze. If the clock stops, reads may be stale until
+//! the next renewal.
 
 mod candidate;
 mod watch;
@@ -26,7 +30,7 @@ use crate::database::{
 };
 use crate::disk::Disk;
 
-/// The key of the last [`Renewal`].
+/// The key of the last [`Renewal`]. It has a row of its own, so appends only share a lock and never update the lease.
 const RENEWAL_KEY: [u8; 1] = [0];
 const RENEWALS_PER_DURATION: u32 = 8;
 /// A lease ends after it has been lapsed for this many durations.

@@ -1,4 +1,8 @@
 //! The holder appends to the journal in a database with one fenced statement per frame. A follower tracks its end.
+//!
+//! The leader sends that statement itself, and waits for it. On two cores, a thread in between costs a tenth of the
+//! write rate, and deciding the next group meanwhile wins back less. Waiting for larger groups gains little, and
+//! delays writes.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};

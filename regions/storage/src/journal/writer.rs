@@ -1,8 +1,10 @@
 //! The journal's single writer appends and syncs frames.
 //!
-//! Each frame costs one write, with direct I/O if available, and each sync costs one fdatasync. Rolling over
-//! costs no more if the [`Recycler`] has run: the next file is already durable, and its head shares a write
-//! with its first frame. The previous segment is synced first, so a started segment proves its predecessor
+//! Each frame costs one write, with direct I/O if available, and each sync costs one fdatasync. `O_DSYNC` would save
+//! no time, and a test can count separate calls to prove that every group was synced.
+//!
+//! Rolling over costs no more if the [`Recycler`] has run: the next file is already durable, and its head shares a
+//! write with its first frame. The previous segment is synced first, so a started segment proves its predecessor
 //! complete.
 
 use std::{io, sync::Arc};

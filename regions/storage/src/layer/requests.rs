@@ -28,7 +28,8 @@ pub(crate) struct RecentRequests {
     by_key: HashMap<IdempotencyKeyHash, SmallVec<[HybridTimestamp; 1]>, KeyHasher>,
     /// The records that another region's record with the same key and stamp has replaced.
     displaced: BTreeMap<IdempotencyKeyHash, Vec<Arc<LedgerRecord>>>,
-    /// The changes that a failover has undone. Their records may be in this layer or below it.
+    /// The changes that a failover has undone. Their records may be in this layer or below it. The catalog forgets a
+    /// cut long before a key expires, so the layer must name the changes.
     undone: BTreeSet<(HybridTimestamp, Dot)>,
     used: LedgerUse,
     /// The ledger's clock when the layer was sealed. The lives of its records begin then.

@@ -1,7 +1,11 @@
 //! The overlay keeps a hint in the active layer for every index entry of that layer's items.
 //!
-//! A hint outlives its entry for as long as a view can read the item's earlier version. Items that precede
-//! their index have no hints, so the index is not ready until the state file has taken over their layer.
+//! Exact entries would make each write read the state file for the item's old ones. A hint may be stale, so a query
+//! checks it against the item. Every write is staged through one function, so repairs, undone writes and replay need
+//! no code of their own.
+//!
+//! A hint outlives its entry for as long as a view can read the item's earlier version. Items that precede their
+//! index have no hints, so the index is not ready until the state file has taken over their layer.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

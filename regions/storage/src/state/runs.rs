@@ -1,7 +1,11 @@
 //! A run holds the rows of one layer, in a table of its own, until they are merged into the main table.
 //!
-//! In a large main table each row of a layer would dirty another page. A run is written densely instead, and the rows of
-//! many runs later share their pages. The newest run that has a key decides, and then the main table.
+//! In a large main table each row of a layer would dirty another page. A run is written densely instead, and the rows
+//! of many runs later share their pages. The newest run that has a key decides, and then the main table.
+//!
+//! A Bloom filter for each run spares most lookups in it. The main table has none, because that filter would grow
+//! with the data. Indexes and the other derived lists follow a row when it enters a run, so a merge only copies
+//! bytes.
 //!
 //! Runs are part of the state file, so its commits, snapshots and checksums cover them.
 

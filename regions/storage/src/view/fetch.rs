@@ -1,4 +1,9 @@
 //! With the state in a database, a serving thread asks which rows it lacks, and lets another thread fetch them.
+//!
+//! A few reads still block a serving thread, and `tombolo_database_reads_total` counts them. A row may leave the
+//! cache before its use, as in a transaction larger than `state.cache_bytes`. A table that gets an index is looked at
+//! once, and one that gets another function has its contested keys read. A state transfer searches for deleted items,
+//! but the region serves no clients then.
 
 use std::sync::Arc;
 

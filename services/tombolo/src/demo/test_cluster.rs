@@ -2,6 +2,9 @@
 //!
 //! A killed test cannot clean up, but the kernel closes its pipes. So this process owns the regions and their
 //! directory, and removes both when its input ends. The fixtures of the clients only pass commands on.
+//!
+//! This process also signs JWTs, because Python's standard library cannot. It cuts links in the demo's relay. That
+//! works while a region is down, and a region cannot tell it from a partition.
 
 mod cluster;
 mod convergence;

@@ -1,4 +1,7 @@
 //! The scanner validates a JSON text (RFC 8259) in one pass, without building a tree.
+//!
+//! It is our own because it must also check the depth and refuse duplicate names. Property tests compare it with
+//! `serde_json`.
 
 mod list;
 

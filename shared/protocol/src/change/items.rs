@@ -6,6 +6,8 @@
 //!
 //! Replicas get their indexes in another order: first those of all deltas, then those of each item's `ctx`, table and
 //! decisions.
+//!
+//! The items are encoded field by field, because a derived structure would allocate each of its lists twice.
 
 use smallvec::SmallVec;
 use tombolo_causality::{ReplicaId, VersionVector};

@@ -1,7 +1,11 @@
 //! An index over `/lines/*/sku`, `/lines/*/qty` and `/tags` pairs each line's own sku and quantity with every tag.
 //!
-//! Arrays multiply, so a small value can have very many combinations. They are kept as a tree whose size follows
-//! the value's. Counting and searching never list them.
+//! Free combinations would match the sku of one line with the quantity of another, and 32 lines would pass the limit
+//! on entries. A `*` also visits the members of an object, because a document keeps lines in an object if they must
+//! merge.
+//!
+//! Arrays still multiply, so a small value can have very many combinations. They are kept as a tree whose size
+//! follows the value's. Counting and searching never list them.
 
 use core::ops::ControlFlow;
 use std::collections::{BTreeMap, BTreeSet};

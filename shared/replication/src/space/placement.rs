@@ -1,8 +1,11 @@
 //! The nodes of a region share out the leases of its spaces, without a coordinator.
 //!
-//! Each node applies these rules to the announcements of all. A vacant lease goes to the node with the least load, and
-//! a held one moves only if that narrows a gap. For example, a fourth node turns 3, 3, 2, 0 into 2, 2, 2, 2 with two
-//! moves. Nodes that disagree lose only time, because the database decides who holds a lease.
+//! Each node applies these rules to the announcements of all. A vacant lease goes to the node with the least load,
+//! and a held one moves only if that narrows a gap. For example, a fourth node turns 3, 3, 2, 0 into 2, 2, 2, 2 with
+//! two moves. Nodes that disagree lose only time, because the database decides who holds a lease.
+//!
+//! The load counts spaces, because their traffic would keep leases moving. Rendezvous hashing would need no
+//! announcements, but it spreads eight spaces evenly over four nodes in only 4% of cases.
 
 use core::cmp::Reverse;
 use core::time::Duration;

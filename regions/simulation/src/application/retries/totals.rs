@@ -1,8 +1,9 @@
 //! After healing, each region's totals, less the doubles that it reports, must count every key once.
 //!
-//! The oracle tells which attempts took effect. A region may miss a double only if a state transfer may have brought
-//! it one of the attempts, or a wrong clock has stamped them further apart than a key lives.
-//! If the attempts have divided a batch differently, one region's report is enough.
+//! A right total could hide two wrong reports that cancel out, so each key is judged by itself. The oracle tells
+//! which attempts took effect. A region may miss a double only if a state transfer may have brought it one of the
+//! attempts, or a wrong clock has stamped them further apart than a key lives. If the attempts have divided a batch
+//! differently, one region's report is enough.
 
 use std::collections::{BTreeMap, BTreeSet};
 

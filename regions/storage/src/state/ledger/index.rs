@@ -1,8 +1,8 @@
 //! The index finds the stamps of a key's records. It is a buffer tree over the bits of the key, which is a hash.
 //!
-//! A plain tree would rewrite a page for each new key. Here new entries join the buckets of the top level, and a full
-//! bucket moves its entries to its 16 children, which share a few pages. A lookup reads one bucket of each level in use
-//! ("LSM-trie", Wu et al., 2015).
+//! A plain tree would rewrite a page for each new key, and sorted runs would need filters that grow with the keys.
+//! Here new entries join the buckets of the top level, and a full bucket moves its entries to its 16 children, which
+//! share a few pages. A lookup reads one bucket of each level in use ("LSM-trie", Wu et al., 2015).
 //!
 //! Nothing removes an entry when its record expires. It is dropped with the next write of its bucket.
 
