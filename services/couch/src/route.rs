@@ -29,6 +29,7 @@ pub(crate) enum DatabaseResource {
     Root,
     AllDocs,
     BulkDocs,
+    /// A dry run has its own path, because `/couch` ignores unknown parameters and would then write.
     BulkDocsDryRun,
     BulkGet,
     Changes,

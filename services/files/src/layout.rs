@@ -1,6 +1,9 @@
 //! A JSON file does not say who wrote it, so its first object decides how all of it is read.
 //!
-//! That object is an item, a record of another store, a wrapper around records, or an object of keys and values.
+//! A load that misreads a file and reports success is worse than one that refuses it. So one layout holds for the whole
+//! file, and a later record that does not fit is an error.
+//!
+//! The first object is an item, a record of another store, a wrapper around records, or an object of keys and values.
 //! If it could be either of the last two, the file is refused until the user names a key or a format.
 
 mod sample;

@@ -1,5 +1,8 @@
-//! A copy can leave data out: no file holds the losing values of a conflict, and a table of plain values holds no
-//! design document. A command collects such omissions here, so that it can name them and fail.
+//! A copy that leaves data out must say so, and fail.
+//!
+//! For example, no file holds the losing values of a conflict, and a table of plain values holds no design document.
+//! Scripts read exit codes, and no notes. So a command collects such omissions here, finishes its work, names them, and
+//! exits with 4. An expired item, a deletion and an item that exists with an equal value are no omissions.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,9 @@
 //! Many programs write TSV without quoting, and spreadsheets write it with quoting. In the first kind, a title
 //! `"Live` and a later `Mix 12"` look like one quoted cell, which swallows the rows between them.
 //!
-//! [`QuotingCheck`] watches for quotes that may be text. It refuses TSV that loses rows this way and shows no other
-//! sign of quoting. Where quoting is the likelier reading, it only makes a note.
+//! [`QuotingCheck`] watches for quotes that may be text. Cells with tabs and line breaks are rare, so it refuses TSV
+//! that loses rows this way and shows no other sign of quoting. Two kinds of files get only a note. An export must load
+//! whatever its cells hold. And in CSV, an address of two lines with a comma is common.
 
 use crate::cell;
 use crate::fault::{FileFault, LocatedFault};

@@ -1,6 +1,7 @@
 //! Other stores wrap their values to keep their types: 41 is `{"N":"41"}` in one, and `{"$numberInt":"41"}` in another.
 //!
-//! Each module here recognizes and unwraps the records of one. Numbers stay text throughout, so none is rounded.
+//! Each module here recognizes and unwraps the records of one. Numbers stay text throughout, so none is rounded. A type
+//! stays wrapped if one string or number cannot hold its content.
 
 pub(crate) mod couchdb;
 mod date;

@@ -7,7 +7,12 @@
 //! a backup ────────┘
 //! ```
 //!
-//! Each line fits one write, and can be written again. No line holds a dot or a stamp, so any cluster takes it.
+//! A stored row names the changes of its cluster. Another cluster has never seen those, so its sessions would wait for
+//! them, and its horizon would never pass them. A line therefore holds no dot or stamp, and a load makes ordinary
+//! writes. The price is the losing values of conflicts, because one region cannot make concurrent writes. Revision
+//! trees and Yjs documents lose nothing, because their ids belong to their clients.
+//!
+//! Each line fits one write, and is harmless the second time. Idempotency keys would expire, and fill the ledger.
 
 mod bytes;
 mod file;

@@ -10,6 +10,9 @@ use core::num::NonZeroU32;
 use crate::{Dot, ReplicaId, VersionVector};
 
 /// The random id of one start of a replica.
+///
+/// Only the starts that reuse one sequence number must differ. With 32 bits, a lost write goes unnoticed once in four
+/// billion rollbacks.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StartId(pub NonZeroU32);
 

@@ -72,7 +72,7 @@ impl BaseVector {
         &self.vector
     }
 
-    /// Returns the hash by which a batch names its base.
+    /// Returns the hash by which a batch names its base. A wrong base would give a valid change with other `deps`.
     pub fn id(&self) -> [u8; 8] {
         self.id
     }

@@ -14,8 +14,8 @@
 //! A stream that the members refuse as behind their horizon counts as forked at their position. [`RefusalScan`]
 //! finds it.
 //!
-//! Recovery deliberately undoes nothing. It discards any state that could mix both histories, and the peers
-//! supply a new one.
+//! Recovery deliberately undoes nothing. Contexts and counters' totals are maxima, so a state that mixes both histories
+//! cannot be separated. Recovery discards that state, and the peers supply a new one.
 
 mod attachments;
 mod common_point;

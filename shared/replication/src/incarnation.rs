@@ -120,8 +120,9 @@ pub fn verdict(reports: impl IntoIterator<Item = PeerEvidence>) -> IncarnationVe
     each.max().unwrap_or(IncarnationVerdict::LivesOn)
 }
 
-/// Returns true if the peer's history of this stream differs from the local one. `local_hash` is the local
-/// running hash at the peer's sequence, or `None` if the log no longer has it.
+/// Returns true if the peer's history of this stream differs from the local one. `local_hash` is the local running hash
+/// at the peer's sequence, or `None` if the log no longer has it. Without that hash, a fork goes unnoticed unless the
+/// peer is ahead.
 pub fn is_forked(
     local: StreamPosition,
     theirs: StreamPosition,

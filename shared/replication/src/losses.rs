@@ -4,7 +4,8 @@
 //! nothing can list it. The cluster can only notice that `a` came back empty. It keeps that fact in the catalog, so that
 //! no report claims to be complete.
 //!
-//! A record is an ordinary change of one region. It needs no majority, and the records need no order.
+//! A record is an ordinary change of one region. It needs no majority, and the records need no order. The catalog keeps
+//! them apart from the start records, so that a crash loop cannot push them out.
 
 mod unrecorded;
 

@@ -1,7 +1,11 @@
 //! A restore to a time picks the changes that belong to that time from the end of an archive.
 //!
-//! Stamps alone cannot decide, because a wrong clock can stamp a cause after its effect. So a change also needs its
-//! predecessor and its `deps`. The result is causally closed with any clocks.
+//! Stamps alone cannot decide, because a wrong clock can stamp a cause after its effect. The rewrite of a claim and a
+//! recovered fork keep old stamps too. So a change also needs its predecessor and its `deps`. The result is causally
+//! closed with any clocks, and a wrong clock only moves the point.
+//!
+//! A failover is a change like any other. One from before the time voids its writes. A later one does not: those writes
+//! were in flight, and their retries are left out.
 
 use tombolo_causality::VersionVector;
 

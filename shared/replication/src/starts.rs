@@ -4,9 +4,11 @@
 //! with the id X, and writes up to 9. It is put back to change 5, and records the id Y at 6. A token with `a:8` carries
 //! X, but the records now give Y for that change. So the token saw a lost write.
 //!
-//! Changes that a region [gives up](StartRecords::give_up) get records too, so that their tokens count as lost.
+//! Changes that a region [gives up](StartRecords::give_up) get records too. The vector counts them as applied, so their
+//! versions would otherwise pass for those of collected deletions. Agreed changes have no records, because they touch
+//! no item. A scan's cursor carries no ids, because it promises no freshness.
 //!
-//! Sequences stay dense, so vectors, hashes and horizons keep their meaning. docs/design/snapshots.md gives the reasons.
+//! Sequences stay dense, so vectors, hashes and horizons keep their meaning. docs/design/recovery.md gives the reasons.
 
 use std::sync::Arc;
 

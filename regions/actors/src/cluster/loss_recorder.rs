@@ -1,7 +1,11 @@
 //! This task turns the losses that a region notices into [records](tombolo_replication::LossRecords).
 //!
-//! A record is a write, and the members refuse a write from behind their collection horizon. So the region first catches
-//! up: with one peer that has lost nothing, or with every member. Only then does it know whether it is merely joining.
+//! A record is a write, and the members refuse a write from behind their collection horizon. So the region first
+//! catches up: with one peer that has lost nothing, or with every member. Only then does it know whether it is merely
+//! joining.
+//!
+//! The replay of a fork recovery does not wait for its record, because only the record needs an intact peer. A
+//! directory that is lost between the two leaves no sign of the recovery.
 
 use core::pin::pin;
 use core::time::Duration;

@@ -82,7 +82,8 @@ impl MemberCalls {
 
     /// Notes a loss if `command` removes a member that may hold unshipped writes. It is recorded once that member is gone.
     ///
-    /// Returns the loss unless an earlier call has noted it.
+    /// The member list keeps neither the time nor the reason of a removal, so the region that proposes it records the
+    /// loss. Returns the loss unless an earlier call has noted it.
     async fn note_loss(&self, command: &MemberCommand) -> Option<Loss> {
         let MemberCommand::Remove { region, is_lost } = *command else { return None };
         let order = &self.catalog_order;

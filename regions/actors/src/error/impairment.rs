@@ -1,4 +1,9 @@
 //! An impairment tells peers, clients and operators why a running region cannot take writes.
+//!
+//! If the region can still commit, it goes on applying its peers' changes. It also votes and changes members, because a
+//! removal may be the remedy. It may even stay Raft's leader: a region that yields the lead cannot found a group, so a
+//! cluster of two could not remove its lost member. Another region's change of the catalog may thus still add an entry
+//! to the version vectors, although this region has begun too many incarnations.
 
 /// The reason why a region that runs and is heard cannot be a home.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

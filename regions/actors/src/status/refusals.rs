@@ -1,7 +1,11 @@
 //! A region takes no writes while a member refuses those that it has taken.
 //!
-//! Later writes depend on the refused ones, so they would never arrive either. The directory stores the members'
-//! names, because a restart behind a cut must not resume the writes. Fork recovery and backups copy no such file.
+//! Later writes depend on the refused ones, so they would never arrive either. A fork stops only its author, because
+//! only the author finds it in its own history. A change behind the collection horizon stops every region that has
+//! applied it.
+//!
+//! The directory stores the members' names, because a restart behind a cut must not resume the writes. Fork recovery
+//! and backups copy no such file.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,7 +1,8 @@
 //! Before a user loads a million items, they want to know which ones the region would refuse.
 //!
-//! A dry run lets a throwaway leader decide each write on this region's view, so it has no rules of its own.
-//! It stores nothing and asks no other region. Each write meets the stored item, and not the writes before it.
+//! The command line knows neither a region's limits nor a token's grant, and a copy of the data types' rules would
+//! drift. So a dry run lets a throwaway leader decide each write on this region's view, and has no rules of its own. It
+//! stores nothing and asks no other region. Each write meets the stored item, and not the writes before it.
 
 use std::sync::Arc;
 

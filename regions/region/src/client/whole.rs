@@ -1,6 +1,7 @@
 //! A whole export reads the states of items, and its import makes writes that no region can forward.
 //!
-//! So neither has a typed form. If another region must answer, it gets the client's HTTP request.
+//! So neither has a typed form. If another region must answer, it gets the client's HTTP request. For example, the edit
+//! of a Redis key is valid only on the state from which it was drafted, so the table's home gets the whole import.
 
 use std::sync::Arc;
 

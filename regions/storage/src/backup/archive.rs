@@ -4,8 +4,11 @@
 //!   state.redb ◀─ piece 0 ◀─ piece 1 ◀─ … ◀─ an empty piece, which the next one replaces
 //! ```
 //!
-//! Each piece holds the frames up to one view, and the hash of what precedes it. Its header says where the journal
-//! goes on, so the folder is the archive's only state. A piece gets its name once it is durable.
+//! The archive lies in its backup's folder, and is uploaded, pruned and erased with it. It reads durable frames on
+//! another thread, so the write path does not know of it. Retention keeps the journal for it as for a peer.
+//!
+//! Each piece holds the frames up to one view, and the hash of what precedes it. Its header says where the journal goes
+//! on, so the folder is the archive's only state. A piece gets its name once it is durable.
 
 mod archived_backup;
 mod name;
@@ -49,7 +52,8 @@ pub struct ArchivePoint {
 
 impl ArchivePoint {
     /// Describes `view`, which no state transfer may have left incomplete. The time must be read after the view.
-    /// `heard` has, for each other member, a time before which the view has all its writes. All are in ms since 1970.
+    /// `heard` has, for each other member, a time before which the view has all its writes: the changes alone cannot
+    /// tell an idle member from one that was cut off. All are in ms since 1970.
     pub fn new(
         view: &View,
         author: ReplicaId,
@@ -77,7 +81,7 @@ pub enum ArchiveGap {
     /// The journal has exceeded its limit while the archive was behind, or the archive was off.
     #[error("the journal has released changes that were not archived")]
     Released,
-    /// Some changes never entered the journal.
+    /// Some changes never entered the journal. The items of a state transfer have no order in time.
     #[error("a state transfer has brought changes that are not in the journal")]
     StateTransfer,
     /// The region was restored, or runs on an old copy of its disk.

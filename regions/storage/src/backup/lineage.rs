@@ -4,7 +4,10 @@
 //! takes backups of that. They are the newest, but must never displace the real ones.
 //!
 //! Two backups are *related* if their authors and vectors name a common incarnation. A vector never drops an entry, so
-//! this holds across restarts, restores and a wiped member. Related backups form one *history*.
+//! this holds across restarts, restores and a wiped member. Related backups form one *history*. Items could not tell,
+//! because a first backup may be empty while its archive has everything.
+//!
+//! A start does not ask the bucket whether the region had data. The bucket's outage would then keep regions down.
 
 use std::collections::BTreeSet;
 

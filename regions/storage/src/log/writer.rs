@@ -1,7 +1,8 @@
 //! The log writer appends groups to the journal, with their `deps` as differences from a base vector.
 //!
 //! A frame states the region's vector as the new base if it is the first of a segment or of a process, or if a stream
-//! has begun. The segment's head cannot serve: it lacks the incarnations that began after it.
+//! has begun. The segment's head cannot serve: it lacks the incarnations that began after it. A new segment for each
+//! incarnation would fill the journal during an outage.
 
 use tombolo_protocol::{BaseVector, Protocols, RelativeFrame, encode_position};
 

@@ -1,4 +1,8 @@
 //! These handlers export a table whole, and import the lines of such an export.
+//!
+//! The command line could speak each type's own protocol instead. But the Redis listener may be off, and reaches only
+//! sixteen tables. A REST write names a lifetime, so each load would move every deadline. With one route for each
+//! direction, the command only copies lines, and a restore of a table shares its code with an export.
 
 pub(crate) mod export;
 pub(crate) mod import;

@@ -1,7 +1,8 @@
 //! A snapshot that is put back gives old sequence numbers to new changes. A client's sequence would then skip them.
 //!
 //! So a sequence carries the [ids of the starts](tombolo_replication::StartRecords) that wrote its changes. A client
-//! whose sequence has seen a lost change starts from the beginning.
+//! whose sequence has seen a lost change starts from the beginning. That costs a device a whole pull, so a change that
+//! is only missing here does not count as lost.
 
 use tombolo_causality::StartTags;
 use tombolo_region::RestrictedRegion;

@@ -1,7 +1,8 @@
 //! An index compares strings by code point, so `03:04:05Z` would sort after `03:04:05.120Z`.
 //!
-//! So every date gets one spelling of one length: UTC with milliseconds. Only the years 0 to 9999 have it. An index
-//! sorts numbers before strings, and objects after them. So an earlier date becomes a number, and a later one an object.
+//! So every date gets one spelling of one length: UTC with milliseconds. Only the years 0 to 9999 have it, because ISO
+//! 8601's longer years begin with a sign and would sort wrongly. An index sorts numbers before strings, and objects
+//! after them. So an earlier date becomes a number, and a later one an object.
 
 use tombolo_causality::rfc3339;
 use tombolo_datatypes::JsonText;

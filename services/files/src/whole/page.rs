@@ -1,6 +1,9 @@
 //! One Redis list can hold 256 MiB, so a page must be able to end within an item.
 //!
 //! It does so only for an item that fills a page alone. Every smaller item is read at one moment.
+//!
+//! A streamed answer would hold such a list for as long as its client reads. A page holds nothing afterwards, and can
+//! be asked for again.
 
 use std::sync::Arc;
 

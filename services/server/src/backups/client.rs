@@ -188,7 +188,8 @@ impl S3Client {
         results.unwrap_or_else(|error| (0..count).map(|_| Err(error.clone())).collect())
     }
 
-    /// Works like [`Self::send`], for a request that stores `body`. It carries the body's checksum.
+    /// Works like [`Self::send`], for a request that stores `body`. It carries the body's checksum as `Content-MD5`.
+    /// Object Lock would also take the `x-amz-checksum` headers, but older stores refuse them.
     pub(super) fn put<T>(
         &self,
         action: &str,

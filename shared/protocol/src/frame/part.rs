@@ -5,8 +5,11 @@
 //! parts:  header, 0, payl │ header, 4, oad · │ header, 9, ···
 //! ```
 //!
-//! Each part is a frame that repeats the header of the whole. So the reader refuses an oversized whole at its
-//! first part, and a lost, repeated or foreign part at once. The parts of one frame are consecutive.
+//! Concurrent writes can merge to a multiple of an item's limit. The item must still be joined whole, because half a
+//! set would look as if the rest had been removed. So the connection splits the frame, and no message knows of it.
+//!
+//! Each part is a frame that repeats the header of the whole. So the reader refuses an oversized whole at its first
+//! part, and a lost, repeated or foreign part at once. The parts of one frame are consecutive.
 
 use core::num::NonZeroUsize;
 

@@ -27,7 +27,8 @@ pub enum LeftOverCause {
     OfTable,
     /// It writes this total to a counter whose total at the common point is no longer known.
     Total(Tally),
-    /// Its home wrote it tentatively. A failover may have voided it, and its client may have retried it.
+    /// Its home wrote it tentatively. A failover may have voided it, and its client may have retried it. No cut names
+    /// the new author, so a void write would take effect.
     Tentative,
     /// Another item of its change is left over. The change may be a transaction.
     SameChange,

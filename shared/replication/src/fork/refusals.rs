@@ -2,6 +2,9 @@
 //!
 //! Say that region `b` writes `b:1` on an old snapshot, and `c` takes it and then writes `c:8`. A member whose horizon
 //! `b:1` had not seen refuses it, and holds `c:8` back for ever. So the stream of `b` ends at 0, and that of `c` at 7.
+//!
+//! The scan needs only the members' reports, and no stored refusal. So it also serves a region that only relayed such
+//! changes.
 
 use std::collections::BTreeMap;
 

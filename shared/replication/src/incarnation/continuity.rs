@@ -1,7 +1,11 @@
 //! A takeover keeps the incarnation without a silent peer's answer, if the database has lost nothing.
 //!
-//! A renewal of the lease commits only if the database has the holder's whole journal. But a restored database has a
-//! last renewal too. So that counts only for a node that has watched the database since before it was sent.
+//! A region on a database restarts with every takeover. During a peer's outage, each of those restarts would add an
+//! entry to every version vector.
+//!
+//! So each renewal of the lease names the holder's incarnation, and commits only if the database has the holder's whole
+//! journal. But a restored database has a last renewal too. A renewal therefore counts only for a node that has watched
+//! the database from before it was sent until the node had the lease. To its peers, the region was then only cut off.
 
 use core::time::Duration;
 

@@ -3,6 +3,9 @@
 //! While a member is unreachable, each start begins an incarnation, and its first write adds an entry to every vector
 //! for good. The horizon waits for that member too. So the incarnations beyond the horizon count the restarts of this
 //! outage, and the count needs no record of its own.
+//!
+//! Writes resume as soon as every member is reachable. They cannot wait for the horizon to advance, because a new
+//! horizon is itself a write of the sequencer, which may be the stopped region.
 
 use std::collections::BTreeSet;
 

@@ -6,6 +6,7 @@
 //!
 //! Time alone proves nothing. A peer fails only if it reports a truncated log, or sends nothing but heartbeats for a
 //! whole minute. Heartbeats queue behind batches, so a slow link never does that, nor does one that is paused or down.
+//! A batch of any stream restarts the minute, because the answer may queue behind other streams.
 
 use std::collections::{BTreeMap, BTreeSet};
 

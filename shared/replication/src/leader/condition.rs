@@ -12,7 +12,8 @@ pub(super) type IsPresent<'a> = &'a dyn Fn(&VersionVector) -> bool;
 
 impl Leader {
     /// Drops the versions that may name a void write to the item with `state`, and those that name a lost write. They
-    /// match under no resolver.
+    /// match under no resolver. The client's own check is not enough, because the change that shows the loss may arrive
+    /// between that check and this decision.
     pub(super) fn without_undone_versions(
         &self,
         mut condition: Condition,

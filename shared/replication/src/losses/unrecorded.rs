@@ -104,7 +104,9 @@ impl UnrecordedLosses {
         self.confirm_if(|suspicion| suspicion.is_confirmed(records, applied), now_ms);
     }
 
-    /// Takes note that another directory of this region has voted. An empty one has then replaced it, even if it shipped no write.
+    /// Takes note that another directory of this region has voted. An empty one has then replaced it, even if it
+    /// shipped no write. A Raft group is founded only with all members, so a first start finds no other voter of its
+    /// region.
     pub fn notice_earlier_voter(&mut self, now_ms: u64) {
         self.confirm_if(|suspicion| suspicion.cause == LossCause::Empty, now_ms);
     }

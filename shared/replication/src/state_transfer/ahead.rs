@@ -5,7 +5,11 @@
 //! rest.
 //!
 //! Silent peers leave the check open. An empty region cannot tell a new cluster from a lost disk behind a cut, so it
-//! refuses calls for data until [`has_cluster_data`] holds.
+//! refuses calls for data until [`has_cluster_data`] holds. The log fills it meanwhile, because a state transfer would
+//! make a ready founder unready.
+//!
+//! Handshakes in both directions count. Of two founders, the later one dials the earlier during its start, so all serve
+//! by the time that the last is ready.
 
 use tombolo_causality::{RegionId, VersionVector};
 

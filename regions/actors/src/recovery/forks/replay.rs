@@ -3,10 +3,14 @@
 //! It hands the intake one batch at a time, as a peer would, and repeats it every second until it is applied.
 //! At the end it deletes the file. Until then the region reports that its recovery is pending.
 //!
-//! A rewritten change waits here until its dependencies are applied, and is then made to depend on everything
-//! applied. Its author had not seen the tombstones that the members have collected meanwhile, so every region
-//! must collect them before it applies the change.
-//! For the same reason, the region holds collection meanwhile: no new horizon may be concurrent with the change.
+//! A rewritten change waits here until its dependencies are applied, and is then made to depend on everything applied.
+//! Its author had not seen the tombstones that the members have collected meanwhile, so every region must collect them
+//! before it applies the change. For the same reason, the region holds collection meanwhile: no new horizon may be
+//! concurrent with the change. The hold cannot stop a horizon that was proposed before this start, so a verification
+//! follows the replay.
+//!
+//! If no member has a dependency, the replay lifts the hold and waits. It never forces the change, which may name
+//! writes that no region has. The old directory still has them, so a second recovery carries them over.
 
 use core::time::Duration;
 use std::collections::BTreeMap;

@@ -1,6 +1,9 @@
 //! A piece is named `changes.NUMBER.CLOSED.EARLIEST`, so that a listing alone tells what an archive can restore.
 //!
 //! Both times are in ms since 1970. A piece without frames has `empty` in place of the second.
+//!
+//! The manifest cannot hold the range, because it is written once and refuses unknown fields. A listing of a bucket
+//! costs one request for a thousand pieces. `EARLIEST` lets a restore skip most later pieces without opening them.
 
 use core::fmt;
 use std::io;

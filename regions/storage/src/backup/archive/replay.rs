@@ -4,8 +4,12 @@
 //!   copy of the state ─▶ pieces closed by then, whole ─▶ changes of later pieces that belong to it ─▶ new backup
 //! ```
 //!
-//! The first pieces are replayed as the journal is after a crash. A [`RestorePoint`] picks from the others.
-//! A replay to the end of the archive has no others. Every kind of restore can then use the result.
+//! The first pieces are replayed as the journal is after a crash. A [`RestorePoint`] picks from the others. A replay to
+//! the end of the archive has no others. Every kind of restore can then use the result, at the price of one more copy
+//! of the state.
+//!
+//! A replay reads the archives of one region, which have all changes that reached it. Those of other regions would
+//! multiply the reading, and add something only if a cut never ended.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -15,7 +15,8 @@ use crate::backups::{Bucket, LocalRepository};
 const CLOCKS_WAIT: Duration = Duration::from_secs(3);
 const CLOCKS_POLL: Duration = Duration::from_millis(20);
 
-/// Waits briefly until all members have answered. Before that, no majority can outvote a wrong clock.
+/// Waits briefly until all members have answered. Before that, no majority can outvote a wrong clock. With a clock that
+/// is behind, a restore to a time before a mistake would give a state from after it.
 async fn await_clocks(region: &Region) {
     let deadline = Instant::now() + CLOCKS_WAIT;
     while region.peers().complete_until_ms() == 0 && Instant::now() < deadline {

@@ -145,8 +145,9 @@ fn unreadable(
 
 /// Describes, for each region, the newest backup with changes that `restored` should have too.
 ///
-/// A backup that descends from the restored one has a wrong date, or its region was put back to a snapshot. One that
-/// a restore has abandoned does not know the restored incarnation. Another region's shows that a link was cut.
+/// A backup that descends from the restored one has a wrong date, or its region was put back to a snapshot. One that a
+/// restore has abandoned does not know the restored incarnation. Another region's shows that a link was cut. A slow
+/// clock thus goes unnoticed in a region that has never written, and has begun a new incarnation since.
 fn fuller(
     newest_first: &[&FoundBackup<'_>],
     base: &FoundBackup<'_>,

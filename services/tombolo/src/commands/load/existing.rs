@@ -1,8 +1,9 @@
 //! A load leaves an existing counter as it is, so that a repeated load counts nothing twice. The same holds for a
 //! first write, and for a value that beats the file's under `max` or `min`.
 //!
-//! Nothing is lost if the item equals the file's. But a counter of 1 does not replace a backup's 500. So the load
-//! reads each item that it has skipped, and names those that differ.
+//! Nothing is lost if the item equals the file's. But a counter of 1 does not replace a backup's 500. So the load reads
+//! each item that it has skipped, and names those that differ. The region's refusal does not say whether the values
+//! agree, so a token that may only write learns nothing about a value.
 
 use serde::Deserialize;
 use tombolo_bodies::tables::TableBody;

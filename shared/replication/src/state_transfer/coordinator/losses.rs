@@ -1,8 +1,8 @@
 //! The coordinator decides when missing changes are lost for good.
 //!
-//! Changes that the parts have seen may be lost with the donor's disk before any log delivers them. The
-//! merged states are then their only trace. The region continues with those states, and its peers get them
-//! from it.
+//! Changes that the parts have seen may be lost with the donor's disk before any log delivers them. The merged states
+//! are then their only trace, and may hold half a transaction. Merged rows cannot be rolled back. So the region
+//! continues with those states and records a loss with the cause `partial`, and its peers get the states from it.
 
 use tombolo_causality::VersionVector;
 

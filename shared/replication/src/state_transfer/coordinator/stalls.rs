@@ -1,8 +1,13 @@
 //! The coordinator starts a transfer for a stream that no log has moved, although no peer may have reported a
 //! truncation. [The intake](crate::intake) finds such streams, and repeats its report every minute.
 //!
-//! A transfer answers 503, so the coordinator waits while anything else may still help: a peer's log, free disk
-//! space, or the recovery of a fork. It also waits longer after each transfer that the same stream needed.
+//! A transfer answers 503, so the coordinator waits while anything else may still help: a peer's log, free disk space,
+//! or the recovery of a fork. It also waits longer after each transfer that the same stream needed. A peer that cannot
+//! dial this region neither prevents nor causes a transfer: a copy does not mend a link, and would turn a firewall's
+//! fault into an outage.
+//!
+//! A region can hold a change back while its author loses its disk and the others collect tombstones. They then refuse
+//! the change, and nobody can rewrite it. Only the state of its holder can still bring it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
