@@ -49,6 +49,9 @@ mod problems;
 mod redis_key;
 #[cfg(test)]
 #[cfg(feature = "openapi")]
+mod references;
+#[cfg(test)]
+#[cfg(feature = "openapi")]
 mod resolvers;
 #[cfg(test)]
 #[cfg(feature = "openapi")]

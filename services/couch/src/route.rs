@@ -38,7 +38,10 @@ pub(crate) enum DatabaseResource {
     RevsDiff,
     ViewCleanup,
     Document(String),
-    Attachment { id: String, name: String },
+    Attachment {
+        id: String,
+        name: String,
+    },
 }
 
 impl CouchRoute {

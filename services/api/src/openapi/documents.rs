@@ -66,7 +66,9 @@ struct Operation<'a> {
     parameters: Vec<Parameter<'a>>,
 }
 
-#[derive(Deserialize)]
+/// A header may be a `$ref`, which has neither field. A query parameter never is.
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct Parameter<'a> {
     name: &'a str,
     #[serde(rename = "in")]

@@ -15,7 +15,7 @@ use utoipa::openapi::{
 
 use super::operations::{self, BodySpec, MERGE_PATCH, OperationSpec, ResponseSpec};
 use super::parameters::{self, Param};
-use super::{changes, examples, problems, schemas};
+use super::{changes, examples, problems, references, schemas};
 use crate::data::changes::EVENT_STREAM;
 use crate::http::route::{ListenerKind, Route, Rule, Verb};
 use crate::request::body::FORM;
@@ -83,12 +83,14 @@ pub(super) fn document(listener: ListenerKind) -> OpenApi {
     let components = ComponentsBuilder::new()
         .schemas_from_iter(schemas::all())
         .security_scheme(BEARER, SecurityScheme::Http(Http::new(HttpAuthScheme::Bearer)));
-    OpenApiBuilder::new()
+    let mut document = OpenApiBuilder::new()
         .info(info.build())
         .paths(paths.build())
         .components(Some(components.build()))
         .tags(Some(tags))
-        .build()
+        .build();
+    references::replace_repetitions(&mut document);
+    document
 }
 
 fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {

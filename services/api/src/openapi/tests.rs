@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use serde_json::{Map, Value};
 use tombolo_replication::request::ErrorCode as Code;
 
 use super::generator::document;
@@ -39,7 +40,7 @@ fn exactly_the_served_routes_and_methods_are_documented() {
 #[test]
 fn every_code_is_documented() {
     let document = serde_json::to_value(document(ListenerKind::Admin)).unwrap();
-    let calls = document["paths"].to_string();
+    let calls = format!("{}{}", document["paths"], document["components"]["responses"]);
     let introduction = document["info"]["description"].to_string();
     for &code in Code::ALL {
         let is_general = matches!(
@@ -75,15 +76,14 @@ fn every_parameter_that_is_documented_is_a_word_of_the_contract() {
 }
 
 #[test]
-fn referenced_schemas_exist_and_ids_are_unique() {
+fn references_resolve_and_ids_are_unique() {
     for listener in [ListenerKind::Api, ListenerKind::Admin] {
         let text = serde_json::to_string(&document(listener)).unwrap();
-        let document: serde_json::Value = serde_json::from_str(&text).unwrap();
+        let document: Value = serde_json::from_str(&text).unwrap();
         assert_eq!(document["openapi"], "3.1.0");
-        let schemas = document["components"]["schemas"].as_object().unwrap();
-        for named in text.split("\"#/components/schemas/").skip(1) {
-            let name = named.split('"').next().unwrap();
-            assert!(schemas.contains_key(name), "{name}");
+        for reference in text.split(r##""$ref":"#"##).skip(1) {
+            let pointer = reference.split('"').next().unwrap();
+            assert!(document.pointer(pointer).is_some(), "{pointer}");
         }
         let tags = document["tags"].as_array().unwrap();
         for operation in operations::all() {
@@ -98,4 +98,29 @@ fn referenced_schemas_exist_and_ids_are_unique() {
         let distinct: BTreeSet<_> = ids.iter().map(|id| id.split('"').next()).collect();
         assert_eq!(ids.len(), distinct.len());
     }
+}
+
+#[test]
+fn each_header_and_each_response_is_defined_once() {
+    for listener in [ListenerKind::Api, ListenerKind::Admin] {
+        let document = serde_json::to_value(document(listener)).unwrap();
+        let components = &document["components"];
+        let mut responses: Vec<_> = values(&components["responses"]).collect();
+        let mut headers: Vec<_> = values(&components["headers"]).collect();
+        headers.extend(values(&components["parameters"]));
+        for operation in values(&document["paths"]).flat_map(values) {
+            responses.extend(values(&operation["responses"]));
+            let parameters = operation["parameters"].as_array().unwrap();
+            headers.extend(parameters.iter().filter(|parameter| parameter["in"] == "header"));
+        }
+        headers.extend(responses.iter().flat_map(|response| values(&response["headers"])));
+        let mut seen = BTreeSet::new();
+        for defined in headers.into_iter().chain(responses).filter(|it| it.get("$ref").is_none()) {
+            assert!(seen.insert(defined.to_string()), "{listener:?} repeats {defined}");
+        }
+    }
+}
+
+fn values(object: &Value) -> impl Iterator<Item = &Value> {
+    object.as_object().into_iter().flat_map(Map::values)
 }

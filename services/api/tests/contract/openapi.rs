@@ -11,10 +11,11 @@ const PAGE_SECURITY_HEADERS: [&str; 4] =
 /// Checks a response's status, media type, headers and body. Nothing may be missing or undocumented.
 pub(crate) fn check(document: &Value, (method, path): (&str, &str), reply: &Reply) {
     let operation = &document["paths"][path][method.to_lowercase()];
-    let documented = &operation["responses"][reply.status.to_string()];
+    let documented = resolve(document, &operation["responses"][reply.status.to_string()]);
     assert!(documented.is_object(), "{method} {path}: {reply:?}");
     let headers = documented["headers"].as_object().unwrap();
-    for (name, _) in headers.iter().filter(|(_, header)| header["required"] == true) {
+    let is_required = |header| resolve(document, header)["required"] == true;
+    for (name, _) in headers.iter().filter(|(_, header)| is_required(*header)) {
         let is_there = reply.header(&name.to_lowercase()).is_some();
         assert!(is_there, "{method} {path}: {name}: {}", reply.head);
     }
@@ -40,6 +41,11 @@ pub(crate) fn check(document: &Value, (method, path): (&str, &str), reply: &Repl
             assert!(codes.contains(&format!("`{code}`")), "{method} {path}: {code}");
         }
     }
+}
+
+/// Returns the component that `part` refers to, or else `part` itself.
+fn resolve<'a>(document: &'a Value, part: &'a Value) -> &'a Value {
+    part["$ref"].as_str().map_or(part, |reference| document.pointer(&reference[1..]).unwrap())
 }
 
 /// Asserts that `body` matches the schema that `reference` names.

@@ -63,17 +63,29 @@ function example(spec) {
   return commands;
 }
 
-function operation(path, verb, spec) {
-  const parameters = (spec.parameters || []).map((p) => [
+/** Returns the component that a `$ref` names, or else `part` itself. */
+function resolve(components, part) {
+  if (!part.$ref) return part;
+  const [section, name] = part.$ref.split("/").slice(-2);
+  return components[section][name];
+}
+
+function responseRow(status, reply) {
+  return [
+    "`" + status + "`",
+    el("div", "", el("div", "", reply.description), contentRows(reply.content),
+      el("div", "soft", Object.keys(reply.headers || {}).map((name) => "`" + name + "` ").join(""))),
+  ];
+}
+
+function operation(components, path, verb, spec) {
+  const parameters = (spec.parameters || []).map((p) => resolve(components, p)).map((p) => [
     "`" + p.name + "`",
     el("span", "", p.in + (p.required ? ", required" : "")),
     el("div", "", schemaName(p.schema), el("div", "soft", p.description)),
   ]);
-  const replies = Object.entries(spec.responses || {}).sort().map(([status, reply]) => [
-    "`" + status + "`",
-    el("div", "", el("div", "", reply.description), contentRows(reply.content),
-      el("div", "soft", Object.keys(reply.headers || {}).map((name) => "`" + name + "` ").join(""))),
-  ]);
+  const replies = Object.entries(spec.responses || {}).sort()
+    .map(([status, reply]) => responseRow(status, resolve(components, reply)));
   const body = el("div", "body", el("h3", "", "Example"), example(spec));
   if (parameters.length) body.append(el("h3", "", "Parameters"), table(parameters));
   if (spec.requestBody) {
@@ -110,7 +122,7 @@ function show(spec) {
     for (const verb of METHODS.filter((verb) => item[verb])) {
       const tag = (item[verb].tags || [""])[0];
       if (!groups.has(tag)) groups.set(tag, []);
-      groups.get(tag).push(operation(path, verb, item[verb]));
+      groups.get(tag).push(operation(spec.components, path, verb, item[verb]));
     }
   }
   for (const [tag, list] of groups) byId("operations").append(el("section", "", el("h2", "", tag), list));

@@ -35,7 +35,7 @@ pub(super) fn read(listener: &str, document: &Value, facts: &mut Facts) {
             reader.facts.add(&subject, format!("{}:{path}", method.to_uppercase()));
             reader.request(&subject, operation);
             for (status, response) in members(&operation["responses"]) {
-                reader.response(&format!("{subject}.{status}"), response);
+                reader.response(&format!("{subject}.{status}"), resolve(document, response));
                 reader.facts.add(&subject, status);
             }
         }
@@ -45,6 +45,7 @@ pub(super) fn read(listener: &str, document: &Value, facts: &mut Facts) {
 impl OpenApiReader<'_> {
     fn request(&mut self, subject: &str, operation: &Value) {
         for parameter in elements(&operation["parameters"]) {
+            let parameter = resolve(self.document, parameter);
             let name = format!("{}.{}", text(&parameter["in"]), text(&parameter["name"]));
             self.presence(subject, &name, parameter["required"] == true, BodyDirection::Request);
             self.schema(subject, &name, &parameter["schema"], BodyDirection::Request);
@@ -54,6 +55,7 @@ impl OpenApiReader<'_> {
 
     fn response(&mut self, subject: &str, response: &Value) {
         for (name, header) in members(&response["headers"]) {
+            let header = resolve(self.document, header);
             self.facts.add(subject, name);
             self.presence(subject, name, header["required"] == true, BodyDirection::Response);
         }
@@ -89,7 +91,7 @@ impl OpenApiReader<'_> {
             self.facts.add(subject, format!("{name}:{title}"));
             let named = format!("{}.{direction:?}.{title}", self.listener);
             if self.visited_schemas.insert(named.clone()) {
-                self.schema(&named, "", self.document.pointer(&reference[1..]).unwrap(), direction);
+                self.schema(&named, "", resolve(self.document, schema), direction);
             }
         }
         for kind in elements(&schema["type"]) {
@@ -113,6 +115,11 @@ impl OpenApiReader<'_> {
             }
         }
     }
+}
+
+/// Returns the component that `part` refers to, or else `part` itself.
+fn resolve<'a>(document: &'a Value, part: &'a Value) -> &'a Value {
+    part["$ref"].as_str().map_or(part, |reference| document.pointer(&reference[1..]).unwrap())
 }
 
 fn members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
