@@ -16,7 +16,7 @@ const GENERATED: &str = "<!-- Generated from ";
 /// to other pages. Do not raise this bound: new text makes room for itself.
 const BOOK_WORDS_MAX: usize = 84_000;
 /// The words of [`DESIGN`]. They have their own bound, so that a cut there gives the book no room.
-const DESIGN_WORDS_MAX: usize = 41_600;
+const DESIGN_WORDS_MAX: usize = 11_000;
 const TOO_LONG: &str = "make room; \"The manual\" in CONTRIBUTING.md says where a fact belongs";
 
 /// The pages that a release names in its messages, and the pages of its alerts that no rule names any more.

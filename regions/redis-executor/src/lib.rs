@@ -10,6 +10,18 @@
 //! an attempt is too long ─▶ background: attempt on a view ─▶ procedure ─▶ leader checks the read set ─▶ journal
 //! ```
 //!
+//! For example, a `SET` in Redis's database 3, which is the table `redis-3`, takes these steps:
+//!
+//! 1. The connection in `services/redis` parses it into a `unit`. Units that arrive together form a `pipeline`.
+//! 2. The connection's `client` adds its session, and calls the `executor`.
+//! 3. `combining` joins it to the pipelines of other connections that wait for the leader. Units that could delay
+//!    others, such as scripts, go alone.
+//! 4. They take the write pipeline of `regions/region` as one `procedure`. If the table's home is another region,
+//!    `forwarding` sends the commands there instead.
+//! 5. In the leader, an `attempt` executes the command of `shared/keyspace` on a draft of the key. The leader checks the
+//!    grant, and makes one change of all drafts.
+//! 6. After the sync, the connection that began the combination hands the others their replies.
+//!
 //! No reply rests on a write that is not durable. The crate has no sockets and no Lua. It takes time, threads and
 //! random numbers from the region's [host](tombolo_region::host), so the simulation runs it as the server does.
 

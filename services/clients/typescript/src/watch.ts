@@ -4,6 +4,7 @@
 // A page of the feed without `more` shows all its items as of one moment, so the list then has only whole transactions.
 // A stream has no such moment, because its entries come from different views.
 // The feed has no entry for an item that a new JWT reveals or hides, so other grants make the query run again.
+// The watch compares digests of the grants, because a run for each new JWT would repeat the download at every renewal.
 
 import type { Call } from "./attempt.js";
 import { type Cluster, pause } from "./cluster.js";
