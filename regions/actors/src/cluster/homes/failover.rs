@@ -1,9 +1,15 @@
-//! A follower takes over when the home is unfit and the other followers agree. The agreement's lead moves by
-//! the same rule.
+//! A follower takes over when the home has failed, and the other followers agree.
+//!
+//! A table's first home is the one that its definition names. A region is *unfit* if it is silent, connected only one
+//! way, or unable to write. Once the home has been unfit for the table's `failover_after_ms`, each follower asks the
+//! others. Those that agree are the *candidates*, in the order of the members. [`successors`] says how many must agree.
+//! Without that setting, or with fewer than three voters, a table fails over only if its home is removed.
 //!
 //! The first candidate that [keeps up](super::keeping_up) proposes itself. If two do, the agreement takes one step and
 //! refuses the other. A later candidate judges the earlier ones. If it merely waited for its turn, a slow Raft election
 //! would let it overtake a first candidate that is up to date.
+//!
+//! Raft's own leader is replaced here too, once a majority finds it unfit.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
