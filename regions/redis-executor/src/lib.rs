@@ -18,8 +18,8 @@
 //!    others, such as scripts, go alone.
 //! 4. They take the write pipeline of `regions/region` as one `procedure`. If the table's home is another region,
 //!    `forwarding` sends the commands there instead.
-//! 5. In the leader, an `attempt` executes the command of `shared/keyspace` on a draft of the key. The leader checks the
-//!    grant, and makes one change of all drafts.
+//! 5. In the leader, an `attempt` executes the command of `shared/keyspace` on a draft of the key. The leader checks
+//!    the grant, and makes one change of all drafts.
 //! 6. After the sync, the connection that began the combination hands the others their replies.
 //!
 //! No reply rests on a write that is not durable. The crate has no sockets and no Lua. It takes time, threads and

@@ -1,7 +1,4 @@
 //! The rows of a state file share one replica table. Inline replica ids would take a tenth of a small item.
-//!
-//! Such a row also keeps its length while sequences grow. Otherwise all full pages would split at once, and stay half
-//! empty.
 
 use tombolo_causality::ReplicaId;
 use tombolo_datatypes::ItemState;

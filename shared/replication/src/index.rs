@@ -205,7 +205,7 @@ fn cut(values: &[u8]) -> &[u8] {
 /// A table with `bytes_max` has an index without fields or a name, which orders its keys for eviction.
 ///
 /// An entry's value is the time of the key's last write, in hexadecimal digits. A tombstone has no entry, and
-/// neither has a key that the policy spares. The first eviction after each start would otherwise have to pass all those.
+/// neither has a key that the policy spares. Otherwise the first eviction after each start would have to skip them all.
 impl Index {
     /// Returns the index by last write, if `table` has a bound.
     pub fn by_last_write(table: &TableDefinition) -> Option<Self> {

@@ -3,7 +3,7 @@
 //! Each heartbeat carries a watermark of the peer's writes. The lag is the age of the newest watermark that
 //! is fully visible here. It never compares two regions' clocks: a heartbeat is dated by its local arrival,
 //! minus half a round trip, or minus its [delay](HeartbeatDelay) if that is longer. Changes that a peer has lost stop
-//! counting once its watermark omits them. An idle link beats less often, so it shows up to 200 ms more by default.
+//! counting once its watermark omits them. An idle link beats less often, which by default adds up to 200 ms of lag.
 //!
 //! For a strict upper bound, a second tracker uses the responses to local heartbeats, dated by when each
 //! heartbeat was sent.

@@ -8,8 +8,8 @@
 //! 1. Implement `Resolver` in a new module here. `last_write_wins.rs` is a short model.
 //! 2. Add a variant in `kind.rs`. The compiler misses `ALL`, `for_type` and the methods that use `matches!`.
 //!    The API, the command line and `tests/laws.rs` read those two lists.
-//! 3. In `shared/replication/src`, give it the newest protocol in `TableShape::protocol_min` (`gate.rs`), because older
-//!    members cannot read its name. If a replaced write can still win, see `allows_expiry` and
+//! 3. In `shared/replication/src`, give it the newest protocol in `TableShape::protocol_min` (`gate.rs`), because
+//!    older members cannot read its name. If a replaced write can still win, see `allows_expiry` and
 //!    `collects_tombstones` (`table.rs`).
 //! 4. In `regions/simulation/src`, add a table to `clients.rs` and the rule to `oracle/item.rs` and `history/`.
 //! 5. Run `ops/manual/generate`, and describe the rule in `docs/concepts/data-types.md`.

@@ -2,8 +2,8 @@
 //!
 //! If the region can still commit, it goes on applying its peers' changes. It also votes and changes members, because a
 //! removal may be the remedy. It may even stay Raft's leader: a region that yields the lead cannot found a group, so a
-//! cluster of two could not remove its lost member. Another region's change of the catalog may thus still add an entry
-//! to the version vectors, although this region has begun too many incarnations.
+//! cluster of two could not remove its lost member. Raft's leader writes all agreed changes to its own stream. So even
+//! under `TooManyIncarnations`, a change that another region proposes may add an entry to the version vectors.
 
 /// The reason why a region that runs and is heard cannot be a home.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

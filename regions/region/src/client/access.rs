@@ -105,8 +105,9 @@ impl Client<'_> {
 
     /// Checks that the client may write the entry's key. The leader judges the conditions of its grants.
     ///
-    /// A condition such as `If-None-Match` needs no `read`, or a client could not create an item in a drop box. A
-    /// `check` needs either scope for its key, so a write can depend on an item that the client only reads.
+    /// A condition such as `If-None-Match` needs no `read`, so a client that may only write can create an item. A
+    /// `check` needs `write` on its key, or else `read` on it and `write` on some table. So a write can depend on an
+    /// item that the client only reads.
     pub fn authorize_entry(&self, write: &ItemWrite) -> Result<(), RequestError> {
         let grants = self.grants()?.before_conditions();
         let key = write.key.as_str();

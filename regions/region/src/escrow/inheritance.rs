@@ -8,10 +8,12 @@
 //! list of members, so it has stopped inheriting what that list gives to this region. No share has two heirs.
 //!
 //! A region that has only restarted holds every sale of its earlier incarnations itself. While a member is away,
-//! a majority's reports suffice for that share. They only guard against an old copy of the directory, which
-//! oversells if no answering member knows more. A transfer that arrives late adds to the ended share, and is
-//! inherited then. Another heir must wait for this region's removal and for every remaining member, so it sees
-//! this inheritance if any of them has it.
+//! a majority's reports suffice for that share. They only check that the region does not run on an old copy of its
+//! directory. If it does, and only the absent member has the later sales, it sells that amount again.
+//!
+//! An amount that a peer has given to the ended replica may arrive late, and is inherited then. Another region inherits
+//! the same share only after this region's removal. It then waits for every remaining member, so it sees this
+//! inheritance if any of them has it.
 
 use tokio::time::Instant;
 use tombolo_actors::RequestError;

@@ -23,8 +23,8 @@ const LANE_THREADS_MAX: usize = 2;
 /// The most calls of one lane that wait or run.
 const LANE_CALLS_MAX: usize = 1_024;
 
-/// The processor time after which a call is abandoned. Steps miss the work of operators, and counting
-/// that would need an allocator of our own, which needs `unsafe`.
+/// The processor time after which a call is abandoned. The limit on steps misses the work of JavaScript's operators,
+/// such as `+` on long strings. Counting that would need an allocator of our own, which needs `unsafe`.
 ///
 /// Unlike the other limits, this one depends on the machine, so one region may show siblings where another shows a
 /// value. The failure is still cached like any other: an error would stop scans, exports and the feed at that item.

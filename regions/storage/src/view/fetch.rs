@@ -1,9 +1,11 @@
 //! With the state in a database, a serving thread asks which rows it lacks, and lets another thread fetch them.
 //!
-//! A few reads still block a serving thread, and `tombolo_database_reads_total` counts them. A row may leave the
-//! cache before its use, as in a transaction larger than `state.cache_bytes`. A table that gets an index is looked at
-//! once, and one that gets another function has its contested keys read. A state transfer searches for deleted items,
-//! but the region serves no clients then.
+//! These reads still block a serving thread, and `tombolo_database_reads_total` counts them:
+//!
+//! - A row has left the cache before its use, as in a transaction larger than `state.cache_bytes`.
+//! - A table gets an index, and is read once to see whether it has items.
+//! - A table gets another resolver function, and its contested keys are read.
+//! - A state transfer searches for deleted items. The region serves no clients then.
 
 use std::sync::Arc;
 

@@ -120,7 +120,10 @@ async function attempt(options: ClientOptions, region: Region, call: Call, sessi
     return reply;
 }
 
-/** A region forbids caches to store a form's answer. A poll by GET keeps "no-store", as earlier releases need it. */
+/**
+ * Turns a GET into a POST with a form. It needs no "no-store", because the region forbids caches to store the answer.
+ * A poll by GET keeps that option, because earlier releases do not forbid it.
+ */
 function asForm(call: Call): Call {
     const [target = "", body] = call.target.split("?");
     const headers = { ...call.headers, "Content-Type": "application/x-www-form-urlencoded" };

@@ -125,7 +125,6 @@ async fn sweep_regularly(region: &RestrictedRegion, metrics: &CouchMetrics) {
     loop {
         let catalog = Arc::clone(region.view().catalog());
         if region.is_ready() && catalog.gate().allows(RECEIPTS_PROTOCOL_MIN) {
-            // A member that is away may have receipts that this region lacks.
             let before_ms = earlier_ms(region.complete_until_ms(), kept);
             let tables =
                 catalog.iter().filter(|table| table.shape.data_type == DataType::Revisions);

@@ -2,7 +2,7 @@
 //!
 //! The first member founds it once every member is reachable and has the same catalog. A silent member may
 //! hold a decision of a former sequencer that no other has. So only an operator can exempt it, by declaring it lost.
-//! A promotion and a restore of most regions take the same step.
+//! After a promotion, or a restore of most regions, a new group is founded in the same way.
 //!
 //! A group is replaced only on evidence, never after a timeout: a slow group could agree on a change while its
 //! successor is founded.

@@ -55,7 +55,7 @@ pub struct DocumentState {
 struct Tree {
     cells: CellMap<FieldWrite>,
     /// The cells that hold a hidden write and are not removed. It is a function of `cells`.
-    /// Conflicts and collection visit only these. A deletion need not visit the removed cells to update it.
+    /// Conflicts and collection visit only these. It omits removed cells, so that a deletion need not visit those.
     hidden: OrderedMap<Path>,
     /// Those of them that the next writer cleans up.
     needless: OrderedMap<Path>,

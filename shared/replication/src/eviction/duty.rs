@@ -60,7 +60,7 @@ impl CacheFill {
     }
 }
 
-/// The keys that a region evicts first. Writers that chose the same keys would free too little.
+/// The keys that a region evicts first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyShare {
     place: usize,

@@ -174,8 +174,8 @@ impl Reconfiguration {
 
 /// Begins an epoch for `table` and its new group that is later than any of theirs, so that no stamp goes back.
 ///
-/// The table keeps its own former reigns. It has used the same epoch numbers for other reigns, so the group's cuts
-/// would void its committed writes.
+/// The group's cuts must not apply to the table. It has used their epoch numbers for other reigns, so they would void
+/// its committed writes.
 fn join(table: &mut TableDefinition, others: &mut [TableDefinition]) -> Result<(), WriteRefusal> {
     let (Some(first), Some(home)) = (others.first(), table.shape.strategy.home()) else {
         return Ok(());

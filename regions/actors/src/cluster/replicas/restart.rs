@@ -3,8 +3,8 @@
 //! Say that all regions are put back to snapshots, and the home's is the latest. Nothing tells the followers that they
 //! lack acknowledged writes. If they took over before the home has booted, their cut would void those.
 //!
-//! A takeover must count such followers all the same, or no table could fail over by itself after a power cut. And if
-//! it merged the doubtful writes instead, a retried write would count twice after a plain crash.
+//! A takeover cannot ignore the followers that have just started, or no table would fail over by itself after a power
+//! cut. Nor can it keep the home's unshipped writes, or a retried write would count twice after a plain crash.
 //!
 //! So a region *awaits* each peer from its start, until it has applied what that peer had, or the time is over. Merely
 //! hearing the peer is not enough, because the cut would then fall just as its writes arrive. The region's probe

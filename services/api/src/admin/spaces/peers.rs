@@ -1,4 +1,5 @@
 //! The list of spaces says where the copies belong. Only a copy's region knows whether it runs, and has backups.
+//! The list cannot record an outage, because the outage may cost the majority that a change of the list needs.
 //!
 //! So a client's read also asks those regions. A region that gives no answer in time counts as alive, unless its link
 //! is down. The console and the peers get only this region's knowledge, and wait for nobody.

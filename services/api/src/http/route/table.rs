@@ -58,7 +58,7 @@ routes! {
     Transactions = api("/v1/transactions").post(Scope(Write))
         .with(&[NeedsData, Unaudited, HasEntries]);
     Batch = api("/v1/batch").post(Scope(Write)).with(&[NeedsData, Unaudited, HasEntries]);
-    // A parameter would be unsafe: a call ignores the parameters of other calls, and would then write.
+    // A dry run has its own path. If it were a query parameter, a call that ignores it would write.
     BatchDryRun = api("/v1/batch/dry-run").post(Scope(Write))
         .with(&[NeedsData, Unaudited, HasEntries]);
     Reads = api("/v1/reads").post(Scope(Read))

@@ -163,7 +163,7 @@ class Calls:
 
         An entry may repeat, and none is missed. "now" means the time of the first iteration.
         """
-        # Long polls take the path of every other call, which a stream could not.
+        # This polls instead of streaming, so that it shares the code of every other call.
         feed = Feed(self._cluster, "change feed")
         while True:
             # "now" must become a position before any wait, or a repetition would skip changes.

@@ -1,8 +1,8 @@
 //! A further region takes its settings from a member's file, so that it gets all later edits, such as `[jwt]`.
 //!
-//! A record that `init` kept would lack those edits, and a running region hides its secrets. The copy leaves out what
-//! belongs to the member's machine, and the first token, which may have been revoked. It also leaves out `[storage]`,
-//! because a region that shares a member's database would fail with it.
+//! No other source would do: settings saved by the first `init` would lack those edits, and a running region hides its
+//! secrets. The copy leaves out what belongs to the member's machine, and the first token, which may have been revoked.
+//! It also leaves out `[storage]`, because two regions on one database would fail together.
 
 use std::fs;
 use std::io;

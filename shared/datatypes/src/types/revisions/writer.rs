@@ -25,7 +25,7 @@ const TREE_ITEMS_MAX: usize = 16;
 const TREE_BYTES_MAX: usize = 256 << 20;
 /// The size of a tree's released blobs. Regions can transfer that beside the largest tree.
 ///
-/// If they counted against the tree's limit, they would fill a document that never holds more than one drawing. Without
+/// If they counted against the tree's limit, replacing one attachment again and again would fill a document. Without
 /// any limit, the item could outgrow a state transfer while a member is away, and that member could then never return.
 const RELEASED_BYTES_MAX: usize = 128 << 20;
 /// Released blobs of this size do not wait for the regular collection.
