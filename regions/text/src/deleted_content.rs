@@ -1,7 +1,8 @@
 //! An editor keeps deleted content for its undo. If a user pastes too large an image and deletes it again, the editor
 //! still sends that image on every connection.
 //!
-//! So the content that an update itself deletes is taken out before any limit is checked.
+//! So the content that an update itself deletes is taken out before the item's limit is checked. An update lists its
+//! deletions last, so the whole message must be in memory first, and has a larger limit of its own.
 
 use crate::InvalidUpdate;
 use crate::block::Block;

@@ -2,6 +2,9 @@
 //!
 //! A replicator skips a document that is `forbidden`, and never sends that revision again. So that is the answer for
 //! an *unstorable* document, which no later attempt could store. An error that may pass must fail the request.
+//!
+//! PouchDB stops at every other error of a document, except `unauthorized`. An ordinary edit keeps CouchDB's statuses,
+//! because its caller can act on them.
 
 use actix_web::http::StatusCode;
 use tombolo_replication::Key;

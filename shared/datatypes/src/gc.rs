@@ -13,7 +13,8 @@
 //!
 //! Registers with generations are exempt, and the caller passes no horizon for them. A region that had
 //! collected the deletion that opened a generation would write as if it never happened. Other regions could
-//! not tell such a write from an older one.
+//! not tell such a write from an older one. A region could correct that while it applies the log, but not while it
+//! joins a state from another moment.
 //!
 //! Surviving items keep their conflicts and their contexts, which are their versions. So two regions may hold
 //! different contexts for an item, if one collected and rewrote it before the other learned the horizon.

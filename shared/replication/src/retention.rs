@@ -84,7 +84,7 @@ pub struct JournalProgress<'a> {
     pub materialized: u64,
     /// The archive needs no segment before this one.
     pub archived: u64,
-    /// The durable vector of each peer.
+    /// The durable vector of each peer, as that peer has reported it. Retention trusts no relayed report.
     pub acknowledged: &'a [VersionVector],
 }
 

@@ -48,6 +48,7 @@ impl MemberCalls {
         {
             order.agree_on_spaces(SpaceCommand::Lose(region)).await?;
         }
+        // Note the loss before the proposal, because the members may agree on the removal after a timeout or a crash.
         let noted = self.note_loss(&command).await;
         let is_removal = matches!(command, MemberCommand::Remove { .. });
         let agreed = if let MemberCommand::Remove { region, is_lost } = command {

@@ -1,4 +1,6 @@
 //! A region has one clock: its machine's, unless a majority of the regions disputes that. The leader reads no other.
+//! Stamps follow the majority too, because the idempotency ledger, anomaly detection, eviction and restores read them
+//! as real time.
 //!
 //! A `strong` read must judge deadlines as of its view, which lacks the writes that are decided but not yet durable.
 //! A lock ends at 100. The leader renews it at 99, and publishes that at 103. A read at 101 would find it expired,

@@ -7,7 +7,8 @@
 //! keeps no state between pages, so any region can continue a scan. Each page reads the current view.
 //!
 //! A cursor carries the first page's changes that some region may lack, and later pages wait a while for them.
-//! Otherwise a page could miss an item that the feed from the first page's position has passed.
+//! Otherwise a page could miss an item that the feed from the first page's position has passed. A page is never refused
+//! for lack of those changes, because a scan without a session must work in a region that is cut off.
 
 mod budget;
 mod builder;

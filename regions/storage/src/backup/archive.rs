@@ -9,6 +9,9 @@
 //!
 //! Each piece holds the frames up to one view, and the hash of what precedes it. Its header says where the journal goes
 //! on, so the folder is the archive's only state. A piece gets its name once it is durable.
+//!
+//! An idle region writes an empty piece, which proves that nothing has happened up to its time. The next piece
+//! replaces it, so idle time adds no files.
 
 mod archived_backup;
 mod name;

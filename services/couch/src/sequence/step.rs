@@ -17,7 +17,8 @@ use tombolo_replication::Key;
 
 use super::{FeedPass, Order, PassPosition, Sequence};
 
-/// The entries in one read of the journal or the table. A pass with at most so many documents is in update order.
+/// The entries in one read of the journal or the table. A pass with at most so many documents is in update order,
+/// which users of CouchDB expect. A larger pass is in key order, which all regions share.
 pub(crate) const STEP_ENTRIES: usize = 256;
 
 /// The reads of the journal in which a step must find its pass again. After them it scans the table.

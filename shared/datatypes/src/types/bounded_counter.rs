@@ -10,7 +10,8 @@
 //! it, so two activations do no harm.
 //!
 //! A deletion drops the stocks that it has seen, with their concurrent adjustments: a decrement alone would leave
-//! less than the floor.
+//! less than the floor. It does not remove a rival claim that it has not seen, so a late one can create the counter
+//! again.
 
 mod operate;
 mod stock;

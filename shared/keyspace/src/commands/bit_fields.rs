@@ -2,6 +2,8 @@
 //!
 //! Two regions write 1 and 2 to one field. If its bits merged, it would hold 3, which nobody wrote. So a write to a
 //! field sets the whole string, as `SETRANGE` does. Only `SET` of single bits, as in a Bloom filter, works like `SETBIT`.
+//!
+//! Whole fields cannot merge either: they may overlap and cross blocks, and a saturating sum depends on its order.
 
 use core::ops::{Range, RangeInclusive};
 

@@ -3,6 +3,7 @@
 //! For example, a region that lags behind a session passes a write on to a peer, and catches up before the retry comes.
 //! The peer's record of the key may still be on its way. So the region *notes* the peer before it passes the write
 //! on, and retries follow that note. A key that this region decides needs no note, because its ledger has the record.
+//! Never forwarding a keyed write would avoid the notes, but the read levels promise that a lagging region forwards.
 //!
 //! A note ends when no attempt can have been applied, when the key's life ends, or at [`Deciders::NOTES_MAX`].
 //! A full list refuses no write, because it may stay full: an outsider never sees a record arrive, and while one member

@@ -1,7 +1,8 @@
 //! The leader gives writes their deadlines, and deletes an expired item before it writes it again.
 //!
 //! The deletion is an ordinary change, so applying a change never reads a clock. It removes all that collection
-//! would, so regions agree whether or not they have collected the item.
+//! would, so regions agree whether or not they have collected the item. It cannot be part of the write's change,
+//! because a dot names only one delta of an item.
 
 use std::sync::Arc;
 

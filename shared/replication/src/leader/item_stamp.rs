@@ -50,6 +50,7 @@ impl Prepared {
 }
 
 fn stamp_to_exceed(state: &ItemState, command: &WriteCommand) -> Option<HybridTimestamp> {
-    // An adjustment of a bounded counter competes with no write.
+    // An adjustment of a bounded counter competes with no write, so it omits the rank of the counter's claim. With that
+    // rank, an order in the same transaction would outrank later writes of other regions.
     if command.claim == 0 && state.data_type().has_floor() { None } else { state.latest_stamp() }
 }

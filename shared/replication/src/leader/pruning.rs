@@ -6,6 +6,7 @@
 //! consumer's versions and counts of conflicts would stay wrong.
 //!
 //! All changes of the item must be old, because after a long partition a losing write is far older than its conflict.
+//! A pruned loser cannot return: if a region that has never seen it deletes the winner, the item is empty.
 //!
 //! Siblings and revisions are no losing writes, and stay. So do restored values; see [`super::conflict_limits`].
 

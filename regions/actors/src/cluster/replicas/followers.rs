@@ -3,6 +3,8 @@
 //! A follower shows the fences that it has in its reports. A new incarnation may have forgotten some, so it is
 //! *vetted* first: the home confirms its own catalog with a majority. An `async` reign needs no vetting,
 //! because no takeover voids its writes.
+//!
+//! Hearing from every member cannot replace vetting, because a witness may hold the only record of a failover.
 
 use std::sync::Arc;
 use std::time::Duration;

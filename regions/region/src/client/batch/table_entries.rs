@@ -105,7 +105,8 @@ impl TableEntries {
         self.unconfirmed.push(UnconfirmedSubBatch { places: start..self.results.len(), write });
     }
 
-    /// Gives `error` to the entries that have no result yet.
+    /// Gives `error` to the entries that have no result yet. All of them fail, so that no entry is applied after an
+    /// earlier one on its key was left out.
     pub(super) fn fail_rest(&mut self, call: &ClientCall<'_>, error: &SubmitError) {
         let unavailable = |cause| call.unavailable(call.region.name(), cause).failure();
         let mut failure = match error {

@@ -2,6 +2,9 @@
 //!
 //! It also notices a database that was restored to an earlier time: the lease's revision is below one that this node
 //! has seen, or the fence has refused a holder whom nobody replaced. A file in the node's directory keeps that revision.
+//!
+//! That file is up to one duration of the lease old, so a restarted node can miss a restore that loses less. The
+//! peers' identity check then finds the lost writes, but only those that were shipped.
 
 use core::time::Duration;
 use std::sync::Arc;

@@ -65,7 +65,7 @@ impl StreamId {
     ///
     /// It is a hash of the name, so it outlasts changes of the members. Of two names with one hash, the later takes the
     /// next free tag. So two regions share a tag only while one lacks a change of the members that involves such names.
-    /// Equal ids are then a recorded conflict.
+    /// Equal ids are then a recorded conflict. An index into `members` would instead shift with each removal.
     pub fn tag(region: RegionId, members: impl Iterator<Item = RegionId>) -> u64 {
         let earlier: BTreeSet<_> = members.filter(|member| *member < region).collect();
         let mut taken = BTreeSet::new();
