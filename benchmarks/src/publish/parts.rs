@@ -12,7 +12,7 @@ use serde::Serialize;
 pub(crate) enum PublishedPart {
     /// Rates, latencies and costs, beside other stores. They include the README's figures.
     Main,
-    /// An application's write in target/dist/tombolo, which `ops/build --no-pgo` makes.
+    /// An application's write in target/dist/tombolo, which `ops/build` makes.
     Packages,
     /// Up to 100 million items, two million idempotency keys, and a new region.
     Large,
