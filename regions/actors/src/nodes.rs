@@ -10,8 +10,9 @@ mod token_copy;
 use core::sync::atomic::AtomicUsize;
 use core::time::Duration;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 use tombolo_replication::space::placement::Standing;
@@ -112,7 +113,7 @@ impl Nodes {
         NodeRecord {
             id: self.node.id(),
             certificate: self.process.tls.https_fingerprint(),
-            ..self.record().clone()
+            ..self.own.lock().clone()
         }
     }
 
@@ -159,7 +160,7 @@ impl Nodes {
 
     /// Announces whether this node answers reads itself.
     pub fn set_serves_reads(&self, serves_reads: bool) {
-        if core::mem::replace(&mut self.record().serves_reads, serves_reads) != serves_reads {
+        if core::mem::replace(&mut self.own.lock().serves_reads, serves_reads) != serves_reads {
             self.change_candidacy(|candidacy| candidacy.set_serves_reads(serves_reads));
             self.process.roster.changed.notify_one();
         }
@@ -245,7 +246,7 @@ impl Nodes {
     }
 
     fn learn(&self, read: Result<(u64, Vec<NodeRecord>), DatabaseError>, outage: Duration) {
-        let own = self.record().relay_key;
+        let own = self.own.lock().relay_key;
         self.known.send_if_modified(|known| {
             let next = match read {
                 Ok((holder, mut nodes)) => {
@@ -263,9 +264,5 @@ impl Nodes {
             };
             core::mem::replace(known, next) != *known
         });
-    }
-
-    fn record(&self) -> MutexGuard<'_, NodeRecord> {
-        self.own.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

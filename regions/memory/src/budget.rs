@@ -1,8 +1,9 @@
 //! All threads of a region share one budget. A process with several regions has one for each.
 
 use core::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use crate::admission::{AccountId, Admission};
@@ -105,6 +106,6 @@ impl MemoryBudget {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Admission> {
-        self.0.admission.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.admission.lock()
     }
 }

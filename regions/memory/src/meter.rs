@@ -3,7 +3,9 @@
 //! So the reader asks a meter before each item. If the budget has no room, the attempt fails and frees what it has.
 //! [`Meter::retry`] then waits for the missing memory, and makes another attempt.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use crate::{Account, NoMemory, Purpose, Reservation, retry};
 
@@ -30,22 +32,22 @@ impl Meter {
 
     /// Returns the reserved size.
     pub fn bytes(&self) -> usize {
-        self.lock().reservation.bytes()
+        self.0.lock().reservation.bytes()
     }
 
     /// Returns the owner of the reservation.
     pub fn account(&self) -> Account {
-        self.lock().reservation.account().clone()
+        self.0.lock().reservation.account().clone()
     }
 
     /// Reserves room for `bytes` that are freed again before the next call.
     pub fn fit(&self, bytes: usize) -> Result<(), NoMemory> {
-        self.lock().fit(bytes)
+        self.0.lock().fit(bytes)
     }
 
     /// Reserves `bytes` that stay until the attempt ends.
     pub fn add(&self, bytes: usize) -> Result<(), NoMemory> {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         state.fit(bytes)?;
         state.used_bytes += bytes;
         Ok(())
@@ -64,7 +66,7 @@ impl Meter {
     /// Returns false if it has lacked none. The reservation doubles each time, so there are few attempts.
     pub async fn make_room(&self, expected_bytes: usize) -> Result<bool, NoMemory> {
         let bytes = {
-            let mut state = self.lock();
+            let mut state = self.0.lock();
             let Some(refused_bytes) = state.refused_bytes.take() else { return Ok(false) };
             let doubled_bytes = 2 * state.reservation.bytes();
             state.used_bytes = 0;
@@ -72,19 +74,15 @@ impl Meter {
             refused_bytes.max(doubled_bytes).max(expected_bytes)
         };
         let reservation = self.account().reserve(Purpose::Work, bytes).await?;
-        self.lock().reservation = reservation;
+        self.0.lock().reservation = reservation;
         Ok(true)
     }
 
     /// Shrinks the reservation to `bytes` at most, and gives it another purpose.
     pub fn reduce(&self, purpose: Purpose, bytes: usize) {
-        let reservation = &mut self.lock().reservation;
+        let reservation = &mut self.0.lock().reservation;
         reservation.set(bytes.min(reservation.bytes()));
         reservation.convert(purpose);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, MeterState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -10,7 +10,9 @@ mod holdings;
 mod limit;
 
 use core::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
 
 pub(crate) use self::holdings::Holdings;
 pub use self::holdings::UserId;
@@ -103,7 +105,7 @@ impl Pool {
     }
 
     fn holdings(&self) -> MutexGuard<'_, Holdings> {
-        self.0.holdings.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.holdings.lock()
     }
 }
 

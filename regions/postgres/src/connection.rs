@@ -9,11 +9,11 @@ use std::future::poll_fn;
 use std::io::ErrorKind;
 use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt as _;
+use parking_lot::Mutex;
 use tokio::task::coop::unconstrained;
 use tokio_postgres::error::{Severity, SqlState};
 use tokio_postgres::types::{FromSql, ToSql};
@@ -33,11 +33,6 @@ pub(crate) const STATEMENT_TIME_MAX: Duration = Duration::from_secs(10);
 pub(crate) const LOCK_WAIT: Duration = Duration::from_secs(4);
 /// A session forgets its statements at this number, because those of dropped spaces would pile up.
 const PREPARED_STATEMENTS: usize = 1_024;
-
-/// Locks a mutex whose value is valid at every step.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// Moves the messages of a session, as long as a caller polls it.
 struct Driver {
@@ -122,12 +117,12 @@ impl SqlConnection {
     }
 
     fn prepare(&self, sql: &str) -> Result<Statement, DatabaseError> {
-        if let Some(statement) = lock(&self.statements).get(sql) {
+        if let Some(statement) = self.statements.lock().get(sql) {
             return Ok(statement.clone());
         }
         let resolved = self.schema.resolve(sql);
         let statement = self.wait(pin!(self.client.prepare(&resolved)))?;
-        let mut statements = lock(&self.statements);
+        let mut statements = self.statements.lock();
         if statements.len() >= PREPARED_STATEMENTS {
             statements.clear();
         }
@@ -137,7 +132,7 @@ impl SqlConnection {
 
     /// Fails if the server has warned of a commit that no standby has confirmed.
     pub(crate) fn confirm(&self) -> Result<(), DatabaseError> {
-        match lock(&self.warning).take() {
+        match self.warning.lock().take() {
             Some(warning) => Err(DatabaseError::Unavailable(warning)),
             None => Ok(()),
         }
@@ -154,7 +149,7 @@ impl SqlConnection {
     /// Ends an idle session. The server would log the mere closing of its socket as a fault.
     pub(crate) fn close(self) {
         drop(self.client);
-        if let Some(driver) = &mut *lock(&self.driver) {
+        if let Some(driver) = &mut *self.driver.lock() {
             let context = &mut Context::from_waker(Waker::noop());
             while let Poll::Ready(Some(Ok(_))) = driver.messages.poll_message(context) {}
         }
@@ -167,7 +162,7 @@ impl SqlConnection {
 
     /// Forgets earlier warnings and failures. No failed transaction may be open.
     pub(crate) fn reset(&self) {
-        *lock(&self.warning) = None;
+        *self.warning.lock() = None;
         self.has_failed.store(false, Ordering::Relaxed);
     }
 
@@ -175,7 +170,7 @@ impl SqlConnection {
     pub(crate) fn exchange(&self) {
         // A spent budget of tokio's would leave the queue unsent, and a pin's locks held.
         let drive = poll_fn(|context| {
-            self.drive(&mut lock(&self.driver), context);
+            self.drive(&mut self.driver.lock(), context);
             Poll::Ready(())
         });
         unconstrained(drive).now_or_never();
@@ -203,7 +198,7 @@ impl SqlConnection {
         &self,
         mut answer: Pin<&mut dyn Future<Output = Result<T, tokio_postgres::Error>>>,
     ) -> Result<T, DatabaseError> {
-        let mut driver = lock(&self.driver);
+        let mut driver = self.driver.lock();
         let Some(socket) = driver.as_ref().map(|driver| driver.socket.clone()) else {
             self.confirm()?;
             return Err(DatabaseError::Unavailable("connection closed".into()));
@@ -238,14 +233,14 @@ impl SqlConnection {
                     if notice.parsed_severity() == Some(Severity::Warning) =>
                 {
                     if warnings::is_unconfirmed_commit(&notice) {
-                        *lock(&self.warning) = Some(notice.message().to_owned());
+                        *self.warning.lock() = Some(notice.message().to_owned());
                     } else {
                         warnings::of_server(&notice);
                     }
                 }
                 Some(Ok(_)) => {}
                 Some(Err(error)) => {
-                    lock(&self.warning).get_or_insert_with(|| with_causes(&error));
+                    self.warning.lock().get_or_insert_with(|| with_causes(&error));
                     *driver = None;
                 }
                 None => *driver = None,

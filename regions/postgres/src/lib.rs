@@ -24,9 +24,10 @@ mod socket;
 mod warnings;
 mod writes;
 
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tombolo_settings::Settings;
 use tombolo_storage::database::{
     Area, ConnectionCounts, Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord,

@@ -10,9 +10,10 @@
 mod admission;
 
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 
+use parking_lot::Mutex;
 use tombolo_settings::Settings;
 use tombolo_storage::database::DatabaseError::{self, Fenced, Refused, Unavailable};
 use tombolo_storage::database::{
@@ -23,7 +24,7 @@ use tombolo_storage::disk::{CopyOnWriteDisk, Disk};
 use tombolo_storage::{KnownRegion, StorageError, with_causes};
 
 use self::admission::{Admission, NodeMemory};
-use crate::connection::{SqlConnection, lock};
+use crate::connection::SqlConnection;
 use crate::founding::{Founder, Founding};
 use crate::pool::Lane;
 use crate::schema::Creation;
@@ -115,19 +116,19 @@ impl NodeDatabase {
     }
 
     fn is_waiting(&self) -> bool {
-        lock(&self.wait).is_some()
+        self.wait.lock().is_some()
     }
 
     fn examine(&self) -> Result<(), DatabaseError> {
         self.is_admitted.store(false, Ordering::SeqCst);
         let connection = self.postgres.take(Lane::Read);
-        let mut memory = lock(&self.memory);
+        let mut memory = self.memory.lock();
         let admission = match connection {
             Ok(connection) => self.enter(&mut memory, &connection),
             Err(error) => memory.admit_without_login(error),
         };
         self.is_admitted.store(matches!(admission, Ok(Admission::Work(_))), Ordering::SeqCst);
-        let mut wait = lock(&self.wait);
+        let mut wait = self.wait.lock();
         match admission {
             Ok(Admission::Wait(cause)) => {
                 if wait.replace(cause.clone()).as_ref() != Some(&cause) {

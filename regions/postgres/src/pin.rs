@@ -6,12 +6,12 @@
 //!
 //! A snapshot covers all schemas. So the candidates of all spaces share one session for their pins.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tombolo_storage::database::{Area, DatabaseError, DatabaseReader, Page, Selection};
 
-use crate::connection::lock;
 use crate::pool::{Lane, PIN_WAIT_MAX, Pooled};
 use crate::schema::{SqlSchema, table};
 use crate::{Postgres, failure};
@@ -43,10 +43,10 @@ impl SqlSnapshot {
     /// Returns the pool's latest snapshot.
     fn shared(database: &Postgres) -> Result<Arc<Self>, DatabaseError> {
         let asked = Instant::now();
-        let mut shared = lock(&database.pool.snapshot);
+        let mut shared = database.pool.snapshot.lock();
         if let Some(snapshot) = shared.upgrade()
             && snapshot.began.elapsed() < SHARED_TIME
-            && lock(&snapshot.connection).is_current()
+            && snapshot.connection.lock().is_current()
         {
             return Ok(snapshot);
         }
@@ -76,7 +76,7 @@ impl PinnedRevision {
 
     /// Its reads make one attempt, so that a locked table of one space does not stop the others.
     pub(crate) fn shared(database: &Postgres) -> Result<Arc<Self>, DatabaseError> {
-        let mut last = lock(&database.shared_pin);
+        let mut last = database.shared_pin.lock();
         let snapshot = SqlSnapshot::shared(database)?;
         if let Some(pin) = last.upgrade().filter(|pin| Arc::ptr_eq(&pin.snapshot, &snapshot)) {
             return Ok(pin);
@@ -95,7 +95,7 @@ impl DatabaseReader for PinnedRevision {
         selection: Selection<'_>,
         bytes_max: usize,
     ) -> Result<Page, DatabaseError> {
-        let mut connection = lock(&self.snapshot.connection);
+        let mut connection = self.snapshot.connection.lock();
         connection.set_schema(&self.schema);
         let page = connection.outwait_locks(self.lock_wait, || {
             let page = read_checked(&connection, area, selection, bytes_max);
@@ -133,6 +133,6 @@ fn read_checked(
 
 impl Drop for SqlSnapshot {
     fn drop(&mut self) {
-        lock(&self.connection).send("ROLLBACK");
+        self.connection.lock().send("ROLLBACK");
     }
 }

@@ -7,17 +7,18 @@ mod occupancy;
 mod sessions;
 
 use std::ops::Deref;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tombolo_settings::Storage;
 use tombolo_storage::database::{ConnectionCounts, DatabaseError};
 
 pub(crate) use self::occupancy::Lane;
 use self::occupancy::PoolStep;
 use self::sessions::{PoolCall, PoolSessions, RefusedLogin};
-use crate::connection::{STATEMENT_TIME_MAX, SqlConnection, lock};
+use crate::connection::{STATEMENT_TIME_MAX, SqlConnection};
 use crate::dialect::Dialect;
 use crate::dialer::{DialError, Dialer, PrimarySession};
 use crate::pin::SqlSnapshot;
@@ -58,7 +59,7 @@ impl Pool {
 
     /// Notes that several spaces use the pool.
     pub(crate) fn share(&self) {
-        lock(&self.sessions).is_shared = true;
+        self.sessions.lock().is_shared = true;
     }
 
     /// Returns a connection outside any transaction.
@@ -94,7 +95,7 @@ impl Pool {
 
     /// Keeps a session free for renewals during the next `lease`.
     pub(crate) fn reserve_for(&self, lease: Duration) {
-        let mut sessions = lock(&self.sessions);
+        let mut sessions = self.sessions.lock();
         sessions.holder_until = sessions.holder_until.max(Some(Instant::now() + lease));
     }
 
@@ -123,7 +124,7 @@ impl Pool {
 
     /// Fails if the server leaves this node too few sessions to work as the holder. Another node may have enough.
     pub(crate) fn check_enough_for_holder(&self) -> Result<(), DatabaseError> {
-        let sessions = lock(&self.sessions);
+        let sessions = self.sessions.lock();
         let open = sessions.occupancy().open();
         match &sessions.refused {
             Some(RefusedLogin { cause, .. }) if open < HOLDER_SESSIONS => {
@@ -137,7 +138,7 @@ impl Pool {
     }
 
     pub(crate) fn counts(&self) -> ConnectionCounts {
-        let sessions = lock(&self.sessions);
+        let sessions = self.sessions.lock();
         let pinned = sessions.occupancy().busy.of(Lane::Pin);
         ConnectionCounts {
             idle: sessions.idle.len(),
@@ -210,7 +211,7 @@ impl Pool {
 
     /// Runs `change` under the lock, and wakes the call that can go on afterwards.
     fn change<T>(&self, change: impl FnOnce(&mut PoolSessions) -> T) -> T {
-        let mut sessions = lock(&self.sessions);
+        let mut sessions = self.sessions.lock();
         let result = change(&mut sessions);
         if let Some(next) = sessions.next() {
             next.unpark();
@@ -219,7 +220,7 @@ impl Pool {
     }
 
     fn exhausted(&self) -> DatabaseError {
-        let sessions = lock(&self.sessions);
+        let sessions = self.sessions.lock();
         let open = sessions.occupancy().open();
         DatabaseError::Unavailable(match &sessions.refused {
             Some(RefusedLogin { cause, .. }) if open == 0 => cause.clone(),

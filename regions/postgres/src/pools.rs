@@ -2,13 +2,13 @@
 //!
 //! So a process has one pool for each database, and a session serves any schema.
 
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tombolo_settings::{Settings, Storage};
 use tombolo_storage::database::DatabaseError;
 
-use crate::connection::lock;
 use crate::dialer::Dialer;
 use crate::pool::Pool;
 use crate::schema::SqlSchema;
@@ -30,7 +30,7 @@ impl Pools {
         settings: &Settings,
         schema: &SqlSchema,
     ) -> Result<Arc<Pool>, DatabaseError> {
-        let mut pools = lock(&self.0);
+        let mut pools = self.0.lock();
         pools.retain(|known| known.pool.strong_count() > 0);
         // The length of a lease does not concern the sessions.
         let wanted = Storage { lease: Duration::ZERO, ..settings.storage.clone() };

@@ -3,13 +3,11 @@
 //! So the log gets each kind once a minute. The server's source file and line tell the kind: its text is translated.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tokio_postgres::error::DbError;
 use tombolo_storage::current_space;
-
-use crate::connection::lock;
 
 const INTERVAL: Duration = Duration::from_mins(1);
 /// The kinds that a space logs within one interval.
@@ -47,7 +45,7 @@ pub(crate) fn of_refused_login(cause: &str, open: usize) {
 }
 
 fn is_due(kind: &str) -> bool {
-    let mut logged = lock(&LOGGED);
+    let mut logged = LOGGED.lock();
     logged.retain(|_, at| at.elapsed() < INTERVAL);
     let space = current_space().map(|name| name.to_string());
     let kinds = logged.keys().filter(|(other, _)| *other == space).count();

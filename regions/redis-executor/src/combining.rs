@@ -6,8 +6,9 @@
 //! The leader stops at a long unit. The pipelines that it has not reached run alone, so nobody waits for long work.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tombolo_causality::Dot;
 use tombolo_region::{ClientContext, Prefetched, RequestError, SubmitError};
@@ -18,7 +19,6 @@ use tombolo_replication::request::Failure;
 use crate::attempt::{Attempt, UnitEffects};
 use crate::events::PipelineAuthor;
 use crate::executor::PipelineJob;
-use crate::lock;
 use crate::pipeline::Pipeline;
 use crate::procedure::RedisProcedure;
 use crate::unit::Unit;
@@ -125,7 +125,7 @@ impl Combiner {
 
     /// Joins the latest combination, or begins another.
     fn enter(&self, job: &PipelineJob, prefetched: Prefetched) -> Entered {
-        let Combinations { by_id, latest_id } = &mut *lock(&self.0);
+        let Combinations { by_id, latest_id } = &mut *self.0.lock();
         let units = job.pipeline.units().len();
         if let Some(latest) = by_id.get_mut(latest_id)
             && latest.room >= units
@@ -186,7 +186,7 @@ fn prefetch_if_combinable(job: &PipelineJob, context: &ClientContext) -> Option<
 impl Combination {
     /// Lets no more pipelines join, and takes those that have. It adds their rows to `prefetched`.
     pub(crate) fn close(&self, prefetched: &mut Prefetched) -> Vec<Pipeline> {
-        let mut combinations = lock(&self.combiner.0);
+        let mut combinations = self.combiner.0.lock();
         let Some(state) = combinations.by_id.get_mut(&self.id) else { return Vec::new() };
         state.room = 0;
         let joined = core::mem::take(&mut state.joined);
@@ -231,7 +231,7 @@ impl CombinationOwner {
     fn remove(&mut self) -> Vec<Joiner> {
         self.is_removed = true;
         let Combination { combiner, id } = &self.combination;
-        let state = lock(&combiner.0).by_id.remove(id);
+        let state = combiner.0.lock().by_id.remove(id);
         state.map(|state| state.joiners).unwrap_or_default()
     }
 }

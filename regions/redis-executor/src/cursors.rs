@@ -4,16 +4,15 @@
 //! Regions do not share cursors, because each page would then be a write. So a scan begins again at a new home.
 
 use core::num::NonZeroUsize;
-use std::sync::Mutex;
 
 use lru::LruCache;
+use parking_lot::Mutex;
 use tombolo_keyspace::ElementCursors;
 use tombolo_region::host;
 use tombolo_replication::Key;
 use tombolo_resp::Bytes;
 
 use crate::executor::Executor;
-use crate::lock;
 
 /// The most cursors that `SCAN` continues.
 const REDIS_CURSORS_MAX: usize = 16_384;
@@ -30,13 +29,13 @@ impl Cursors {
     pub(crate) fn save(&self, after: Key) -> u64 {
         // JavaScript reads the cursor as a double, and 0 would end the scan.
         let cursor = (host::fast_random() >> (u64::BITS - f64::MANTISSA_DIGITS)) | 1;
-        lock(&self.0).put(cursor, after);
+        self.0.lock().put(cursor, after);
         cursor
     }
 
     pub(crate) fn load(&self, cursor: u64) -> Option<Key> {
         // A used cursor serves only a retry, so it is forgotten before those of slower scans.
-        let mut cursors = lock(&self.0);
+        let mut cursors = self.0.lock();
         cursors.demote(&cursor);
         cursors.peek(&cursor).cloned()
     }
@@ -66,12 +65,12 @@ impl ElementCursors for Executor {
     fn save(&self, cursor: u64, name: Bytes) {
         // Long names are not stored, which bounds this cache. A scan has to search for such an element instead.
         if name.len() <= Key::BYTES_MAX {
-            lock(&self.cursor_names.0).put(cursor, name);
+            self.cursor_names.0.lock().put(cursor, name);
         }
     }
 
     fn load(&self, cursor: u64) -> Option<Bytes> {
-        lock(&self.cursor_names.0).peek(&cursor).cloned()
+        self.cursor_names.0.lock().peek(&cursor).cloned()
     }
 }
 

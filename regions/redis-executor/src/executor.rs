@@ -5,8 +5,9 @@
 
 use core::fmt::Debug;
 use core::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::Mutex;
 use tombolo_keyspace::{Abort, Script};
 use tombolo_region::host::permits::ReadPermits;
 use tombolo_region::memory::{HeldItemsLimits, NoMemory};

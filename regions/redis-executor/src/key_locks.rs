@@ -7,13 +7,13 @@
 use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 use tombolo_resp::Bytes;
 
-use crate::lock;
 use crate::pipeline::Pipeline;
 
 /// A pipeline goes on after it has waited this long for locked keys.
@@ -65,7 +65,7 @@ impl KeyLocks {
         let deadline = Instant::now() + KEY_LOCK_WAIT;
         loop {
             let released = self.released.notified();
-            let queue = lock(&self.queue).clone();
+            let queue = self.queue.lock().clone();
             let is_locked = queue
                 .into_iter()
                 .take_while(|locked| own.is_none_or(|own| !Arc::ptr_eq(own, locked)))
@@ -78,7 +78,7 @@ impl KeyLocks {
     }
 
     fn update(&self, change: impl FnOnce(&mut Vec<Arc<LockedKeys>>)) {
-        let mut queue = lock(&self.queue);
+        let mut queue = self.queue.lock();
         change(&mut queue);
         self.is_in_use.store(!queue.is_empty(), Ordering::Relaxed);
     }

@@ -49,8 +49,6 @@ mod script_cache;
 mod store;
 mod unit;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 pub use self::allowance::ScriptLimits;
 pub use self::client::{ConnectionHistory, DeletionProgress, Frontend, RedisClient, WatchedKeys};
 pub use self::combining::Combiner;
@@ -61,7 +59,3 @@ pub use self::memory::REDIS_MEMORY_WAIT_MAX;
 pub use self::pipeline::{DATABASES, Pipeline, table_of};
 pub use self::script_cache::ScriptCache;
 pub use self::unit::{Invocation, RepeatedScripts, Unit};
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}

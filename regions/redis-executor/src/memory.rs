@@ -6,15 +6,14 @@
 
 use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use tombolo_keyspace::{Abort, MemoryMeter};
 use tombolo_region::memory::{
     Account, HeldItems, HeldItemsLimits, MemoryBudget, NoMemory, Purpose, Reservation,
 };
 use tombolo_region::{RequestError, SubmitError};
-
-use crate::lock;
 
 /// The longest wait of a Redis client for one reservation.
 pub const REDIS_MEMORY_WAIT_MAX: Duration = Duration::from_secs(10);
@@ -178,7 +177,7 @@ impl UnitMemory {
 
     fn held(&self) -> MutexGuard<'_, HeldMemory> {
         self.is_used.store(true, Ordering::Relaxed);
-        lock(&self.held)
+        self.held.lock()
     }
 }
 

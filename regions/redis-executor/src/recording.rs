@@ -11,7 +11,6 @@ use tombolo_resp::Reply;
 use crate::attempt::UnitEffects;
 use crate::executor::PipelineJob;
 use crate::forwarding::{decode_answer, encode_answer};
-use crate::lock;
 use crate::memory::Interruption;
 
 const NOT_RECORDED: &str =
@@ -42,7 +41,7 @@ impl<'a> Recorder<'a> {
         effects: &UnitEffects,
     ) -> Result<Option<(IdempotentRequest, RecordedReplies)>, Abort> {
         let Some(sending) = self.job.sending else { return Ok(None) };
-        if lock(&self.job.executor.latest_sendings).is_outdated(sending) {
+        if self.job.executor.latest_sendings.lock().is_outdated(sending) {
             return Err(Abort::Failed(Reply::error(OUTDATED)));
         }
         let replies = earlier.replies[self.replies..].iter().chain(&effects.replies);
@@ -75,7 +74,7 @@ impl PipelineJob {
         resend: Sending,
     ) -> Result<Option<UnitEffects>, Interruption> {
         // An earlier sending now either finds itself outdated, or writes before the leader takes the search.
-        lock(&self.executor.latest_sendings).add(resend);
+        self.executor.latest_sendings.lock().add(resend);
         let region = &self.executor.region;
         let recalled = region.client(context).recall_replies(self.pipeline.table, resend).await?;
         match recalled {

@@ -4,12 +4,9 @@
 //! A region has one cache for its clients, and one for its peers. So the scripts of another region never displace those
 //! of a home's own clients, and the home's `SCRIPT` commands neither show nor flush them.
 
-use std::sync::Mutex;
-
+use parking_lot::Mutex;
 use tombolo_region::memory::{ByteLru, MemoryBudget, Reservation};
 use tombolo_resp::Bytes;
-
-use crate::lock;
 
 /// The memory of the scripts in one cache.
 const REDIS_SCRIPTS_BYTES_MAX: usize = 8 << 20;
@@ -38,7 +35,7 @@ impl ScriptCache {
 
     /// Remembers a script. It does not check the digest.
     pub fn insert(&self, digest: &[u8], source: &Bytes) {
-        let CachedSources { by_digest, memory } = &mut *lock(&self.0);
+        let CachedSources { by_digest, memory } = &mut *self.0.lock();
         by_digest.insert(digest.to_ascii_lowercase(), source.clone(), SCRIPT_BYTES + source.len());
         by_digest.evict();
         memory.set(by_digest.bytes());
@@ -46,22 +43,22 @@ impl ScriptCache {
 
     /// Returns a script's source, which shares its memory with the cache.
     pub fn get(&self, digest: &[u8]) -> Option<Bytes> {
-        lock(&self.0).by_digest.get(&digest.to_ascii_lowercase()).cloned()
+        self.0.lock().by_digest.get(&digest.to_ascii_lowercase()).cloned()
     }
 
     /// Returns the number of scripts.
     pub fn count(&self) -> usize {
-        lock(&self.0).by_digest.count()
+        self.0.lock().by_digest.count()
     }
 
     /// Returns their memory.
     pub fn bytes(&self) -> usize {
-        lock(&self.0).memory.bytes()
+        self.0.lock().memory.bytes()
     }
 
     /// Forgets all scripts.
     pub fn clear(&self) {
-        let mut cached = lock(&self.0);
+        let mut cached = self.0.lock();
         cached.by_digest = ByteLru::new(REDIS_SCRIPTS_BYTES_MAX);
         cached.memory.set(0);
     }

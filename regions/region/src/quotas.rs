@@ -6,9 +6,10 @@
 use core::num::NonZeroUsize;
 use core::time::Duration;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use lru::LruCache;
+use parking_lot::Mutex;
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use tombolo_actors::host::permits::{FairPermits, run_blocking};
@@ -108,14 +109,14 @@ impl QuotaCache {
                 last_scan: Mutex::default(),
             })
         };
-        let mut prefixes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut prefixes = self.0.lock();
         Arc::clone(prefixes.get_or_insert((number, prefix.to_owned()), new))
     }
 }
 
 impl CachedPrefix {
     fn last_scan(&self) -> Option<ScanTimes> {
-        *self.last_scan.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.last_scan.lock()
     }
 
     /// Scans the prefix for a write that came at `arrival`, if that is due.
@@ -160,8 +161,7 @@ impl CachedPrefix {
             let reading = Instant::now();
             this.used.finish_scan(start, this.sum(&view, now_ms)?);
             let next_allowed = Instant::now() + PAUSE_FACTOR * reading.elapsed();
-            *this.last_scan.lock().unwrap_or_else(PoisonError::into_inner) =
-                Some(ScanTimes { began, next_allowed });
+            *this.last_scan.lock() = Some(ScanTimes { began, next_allowed });
             Ok::<_, StorageError>(())
         };
         Ok(run_blocking((permit, scanning), scan).await??)

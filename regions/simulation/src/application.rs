@@ -27,9 +27,10 @@ pub(crate) mod stock;
 mod watcher;
 
 use core::time::Duration;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use futures_util::future::{join_all, try_join, try_join_all, try_join3, try_join5};
+use parking_lot::Mutex;
 use tokio::time::sleep;
 use tombolo_causality::{Session, StartTags, TaggedVector, VersionVector};
 use tombolo_datatypes::{DataType, JsonText, Operation};
@@ -256,11 +257,11 @@ impl Application<'_> {
             Box::pin(async move {
                 let result = call(&api).await;
                 // The task may run twice, and the first answer counts.
-                slot.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(result);
+                slot.lock().get_or_insert(result);
             })
         }));
         self.send(region, ClientOperation::Task(task)).await;
-        answer.lock().unwrap_or_else(PoisonError::into_inner).take()
+        answer.lock().take()
     }
 
     async fn send(self, region: RegionIndex, operation: ClientOperation) -> SimulatedReply {

@@ -1,8 +1,9 @@
 //! A campaign runs many worlds in parallel and sums their results. Shrinking minimizes a failing world.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use crate::coverage::{Coverage, FaultKind};
 use crate::invariant::{Invariant, Violation};
@@ -76,7 +77,7 @@ pub fn campaign(
     progress: &(dyn Fn(&CampaignSummary) + Sync),
 ) -> CampaignSummary {
     let seeds = Mutex::new(seeds);
-    let next = || seeds.lock().unwrap_or_else(PoisonError::into_inner).next();
+    let next = || seeds.lock().next();
     let summary = Mutex::new(CampaignSummary::default());
     std::thread::scope(|scope| {
         for _ in 0..threads.max(1) {
@@ -84,14 +85,14 @@ pub fn campaign(
                 while !stop.load(Ordering::Relaxed) {
                     let Some(seed) = next() else { break };
                     let outcome = run(&plan(seed));
-                    let mut summary = summary.lock().unwrap_or_else(PoisonError::into_inner);
+                    let mut summary = summary.lock();
                     summary.add(seed, outcome);
                     progress(&summary);
                 }
             });
         }
     });
-    summary.into_inner().unwrap_or_else(PoisonError::into_inner)
+    summary.into_inner()
 }
 
 /// The most worlds in which a scenario may miss its goal.

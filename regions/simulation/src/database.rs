@@ -4,8 +4,9 @@
 
 use core::fmt;
 use core::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use tombolo_region::host::is_simulated;
 use tombolo_storage::database::{
@@ -53,10 +54,6 @@ fn injected<T>() -> Result<T, DatabaseError> {
     Err(DatabaseError::Unavailable(INJECTED.to_owned()))
 }
 
-fn lock(faults: &Mutex<DatabaseFaults>) -> MutexGuard<'_, DatabaseFaults> {
-    faults.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl DatabaseFaults {
     fn is_away(&self) -> bool {
         is_simulated() && self.away_until > Some(Instant::now())
@@ -99,12 +96,12 @@ impl SimulatedDatabase {
 
     /// Fails a quarter of the calls. Half of such writes apply at once, and the others later.
     pub(crate) fn lose_answers(&self, until: Instant) {
-        lock(&self.faults).lossy_until = Some(until);
+        self.faults.lock().lossy_until = Some(until);
     }
 
     /// Ends all connections, and refuses new ones for a time.
     pub(crate) fn restart(&self, until: Instant) {
-        let mut faults = lock(&self.faults);
+        let mut faults = self.faults.lock();
         (faults.away_until, faults.restarts) = (Some(until), faults.restarts + 1);
         faults.late.clear();
     }
@@ -116,12 +113,12 @@ impl SimulatedDatabase {
     }
 
     fn call<T>(&self, read: impl FnOnce() -> Result<T, DatabaseError>) -> Result<T, DatabaseError> {
-        let mut faults = lock(&self.faults);
+        let mut faults = self.faults.lock();
         if faults.is_away() || faults.loses_call() { injected() } else { read() }
     }
 
     fn write(&self, write: DatabaseWrite) -> Result<(), DatabaseError> {
-        let faults = &mut *lock(&self.faults);
+        let faults = &mut *self.faults.lock();
         if faults.is_away() {
             return injected();
         }
@@ -165,7 +162,7 @@ impl DatabaseReader for PinnedRevision {
         selection: Selection<'_>,
         bytes_max: usize,
     ) -> Result<Page, DatabaseError> {
-        if is_simulated() && lock(&self.faults).restarts != self.restarts {
+        if is_simulated() && self.faults.lock().restarts != self.restarts {
             return injected();
         }
         self.pinned.read(area, selection, bytes_max)
@@ -213,6 +210,6 @@ impl Database for SimulatedDatabase {
     fn pin(&self) -> Result<Box<dyn DatabaseReader>, DatabaseError> {
         let pinned = self.call(|| self.memory.pin())?;
         let faults = Arc::clone(&self.faults);
-        Ok(Box::new(PinnedRevision { pinned, faults, restarts: lock(&self.faults).restarts }))
+        Ok(Box::new(PinnedRevision { pinned, faults, restarts: self.faults.lock().restarts }))
     }
 }

@@ -15,11 +15,9 @@ mod directory;
 mod faults;
 mod state;
 
-use std::{
-    io,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{io, sync::Arc};
 
+use parking_lot::{Mutex, MutexGuard};
 use tombolo_storage::disk::{Disk, DiskFile};
 
 pub use self::calls::{CallCounts, DiskCall};
@@ -116,7 +114,7 @@ impl SimulatedDisk {
     }
 
     fn lock(&self) -> MutexGuard<'_, DiskState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn call<T>(

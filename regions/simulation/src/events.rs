@@ -1,8 +1,9 @@
 //! The event queue carries observations from the regions to the world, which checks them in order.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
@@ -108,21 +109,17 @@ struct EventQueue {
 }
 
 impl Events {
-    fn lock(&self) -> MutexGuard<'_, VecDeque<ObservedEvent>> {
-        self.0.events.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn push(&self, event: ObservedEvent) {
         // Logging is optional, so a log line must not wake the world.
         let wakes = !matches!(event, ObservedEvent::Logged(..) | ObservedEvent::Noted(_));
-        self.lock().push_back(event);
+        self.0.events.lock().push_back(event);
         if wakes {
             self.0.arrived.notify_one();
         }
     }
 
     pub(crate) fn next(&self) -> Option<ObservedEvent> {
-        self.lock().pop_front()
+        self.0.events.lock().pop_front()
     }
 
     /// Waits until an event has arrived since the last call.

@@ -1,8 +1,9 @@
 //! The load of a huge Redis key could use up a script's time. No world has such a key, so this test builds one.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tombolo_datatypes::DataType;
 use tombolo_keyspace::{Abort, Script};
 use tombolo_redis_executor::{
@@ -29,7 +30,7 @@ struct LoadObserver {
 
 impl ExecutionObserver for LoadObserver {
     fn began_in_background(&self) {
-        self.loads.lock().unwrap().push(self.region.data().view().collection_use().loads);
+        self.loads.lock().push(self.region.data().view().collection_use().loads);
     }
 }
 
@@ -70,11 +71,11 @@ fn a_script_begins_again_once_its_huge_key_is_loaded() {
         region.data().view().collection_use().bytes == 0
     });
     let before = region.data().view().collection_use().loads;
-    loads.lock().unwrap().clear();
+    loads.lock().clear();
 
     // The script declares no key, so the leader cannot load it ahead.
     let length = execute(&["EVAL", "script", "0", "RPUSH", "queue", "last"]);
     assert_eq!(length, Reply::Integer(ELEMENTS + 1));
-    assert_eq!(*loads.lock().unwrap(), [before, before + 1]);
+    assert_eq!(*loads.lock(), [before, before + 1]);
     assert_eq!(region.data().view().collection_use().loads, before + 1);
 }

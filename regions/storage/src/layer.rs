@@ -15,9 +15,10 @@ mod shared_set;
 pub(crate) mod versions;
 
 use core::ops::Bound;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use tombolo_datatypes::{Footprint, ItemState};
 
 use tombolo_replication::ItemKey;
@@ -147,17 +148,17 @@ impl Layer {
     }
 
     pub(crate) fn requests(&self) -> MutexGuard<'_, RecentRequests> {
-        self.requests.lock().unwrap_or_else(PoisonError::into_inner)
+        self.requests.lock()
     }
 
     pub(crate) fn add_void(&self, commit: u64, void: VoidWrite) {
         self.add_weight(VERSION_BYTES + void.write.delta.bytes());
-        self.void.lock().unwrap_or_else(PoisonError::into_inner).push((commit, void));
+        self.void.lock().push((commit, void));
     }
 
     /// Returns the void writes that are visible at `commit`.
     pub(crate) fn void_writes(&self, commit: u64) -> Vec<VoidWrite> {
-        let void = self.void.lock().unwrap_or_else(PoisonError::into_inner);
+        let void = self.void.lock();
         void.iter().filter(|(added, _)| *added <= commit).map(|(_, void)| void.clone()).collect()
     }
 

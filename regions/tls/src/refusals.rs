@@ -3,8 +3,9 @@
 //! Every refused handshake is counted. The log gets at most one line a second for each kind.
 
 use core::time::Duration;
-use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
+
+use parking_lot::Mutex;
 
 /// The shortest time between two log lines of one kind.
 const LOG_INTERVAL_MIN: Duration = Duration::from_secs(1);
@@ -63,7 +64,7 @@ struct ThrottleState {
 impl Throttle {
     /// Counts an event. Returns the total if this one should be logged.
     pub fn count(&self) -> Option<u64> {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.lock();
         state.total += 1;
         if state.logged_at.is_some_and(|at| at.elapsed() < LOG_INTERVAL_MIN) {
             return None;
@@ -74,6 +75,6 @@ impl Throttle {
 
     /// Returns the number of events.
     pub fn total(&self) -> u64 {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).total
+        self.0.lock().total
     }
 }

@@ -5,9 +5,10 @@
 use core::fmt;
 use core::sync::atomic::{AtomicUsize, Ordering};
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tombolo_settings::{Listener, Settings, TlsMode};
 
@@ -56,13 +57,13 @@ impl Tls {
     ///
     /// After an error the former credentials stay in use, and later calls try again. Each new error is logged.
     pub fn reload(&self, newer: Option<&Settings>) -> Result<bool, TlsError> {
-        let mut wanted = self.reload_state().wanted.clone();
+        let mut wanted = self.0.reload.lock().wanted.clone();
         if let Some(newer) = newer {
             wanted = wanted.with_tls_of(newer)?;
         }
         let result = self.replace(wanted.clone());
         let failure = result.as_ref().err().map(ToString::to_string);
-        let before = core::mem::replace(&mut *self.reload_state(), Reload { wanted, failure });
+        let before = core::mem::replace(&mut *self.0.reload.lock(), Reload { wanted, failure });
         match &result {
             Ok(true) => tracing::info!("reloaded the TLS settings and certificates"),
             Err(error) if before.failure != Some(error.to_string()) => {
@@ -86,10 +87,6 @@ impl Tls {
         Ok(true)
     }
 
-    fn reload_state(&self) -> MutexGuard<'_, Reload> {
-        self.0.reload.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Checks that a peer with the same authorities would accept this region's certificate now.
     pub fn check_own(&self) -> Result<(), TlsError> {
         self.0.credentials.load().check_own()
@@ -97,7 +94,7 @@ impl Tls {
 
     /// Returns true while changed settings or files cannot be used.
     pub fn has_failed_reload(&self) -> bool {
-        self.reload_state().failure.is_some()
+        self.0.reload.lock().failure.is_some()
     }
 
     /// Returns the region's settings, with the section `[tls]` that is in effect.

@@ -3,10 +3,11 @@
 //! All connections in that direction share its bandwidth and its order. Every change of conditions resends
 //! the bytes in flight, as TCP would retransmit them after a cut.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::delay_line::DelayLine;
@@ -59,7 +60,7 @@ impl WanPath {
 
     /// Admits bytes sent at `now` and returns their arrival time.
     pub(crate) fn admit(&self, now: Instant, bytes: usize) -> Instant {
-        self.line.lock().unwrap_or_else(PoisonError::into_inner).admit(now, bytes)
+        self.line.lock().admit(now, bytes)
     }
 
     /// Waits until a signal sent now, such as a handshake, arrives. After a cut heals, the signal is resent.
@@ -100,7 +101,7 @@ impl WanPath {
             if (new.shape, new.connectivity) == (condition.shape, condition.connectivity) {
                 return false;
             }
-            self.line.lock().unwrap_or_else(PoisonError::into_inner).restart(new.shape);
+            self.line.lock().restart(new.shape);
             *condition = PathCondition { revision: condition.revision + 1, ..new };
             true
         });

@@ -8,10 +8,11 @@ use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io;
 use std::os::fd::OwnedFd;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
+use parking_lot::{Mutex, MutexGuard};
 use rustix::time::{
     Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create,
     timerfd_settime,
@@ -62,9 +63,8 @@ impl TimerQueue {
         PreciseTimer { timers: Arc::clone(self), number: entries.last_number, deadline: None }
     }
 
-    /// Ignores lock poisoning: no panic leaves the entries half updated.
     fn lock(&self) -> MutexGuard<'_, PendingTimers> {
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
+        self.entries.lock()
     }
 
     /// Fires timers until the runtime stops.

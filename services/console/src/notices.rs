@@ -4,7 +4,8 @@
 //! Only the viewer who acted gets the notice. A notice never holds a secret.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 /// The most notices that wait for their page. The oldest is evicted first.
 const NOTICES_MAX: usize = 64;
@@ -25,7 +26,7 @@ pub(crate) struct Notices(Mutex<(u64, BTreeMap<NoticeKey, SuccessNotice>)>);
 
 impl Notices {
     pub(crate) fn add(&self, viewer: &str, notice: SuccessNotice) -> u64 {
-        let (last, notices) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (last, notices) = &mut *self.0.lock();
         *last += 1;
         notices.insert((*last, viewer.to_owned()), notice);
         if notices.len() > NOTICES_MAX {
@@ -35,7 +36,7 @@ impl Notices {
     }
 
     pub(crate) fn take(&self, viewer: &str, number: u64) -> Option<SuccessNotice> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).1.remove(&(number, viewer.to_owned()))
+        self.0.lock().1.remove(&(number, viewer.to_owned()))
     }
 }
 

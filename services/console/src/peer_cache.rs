@@ -5,9 +5,10 @@
 //! grant, so viewers share an entry only if both id and grant are equal.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 use tombolo_replication::access::{Grants, Principal};
@@ -102,7 +103,7 @@ impl PeerCache {
     }
 
     fn entries(&self) -> MutexGuard<'_, BTreeMap<AnswerKey, CachedAnswer>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

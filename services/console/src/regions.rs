@@ -1,9 +1,10 @@
 //! Other regions: where their consoles are, and which of them a page shows.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use tombolo_settings::ListenerUrl;
 
@@ -25,7 +26,7 @@ impl AdminUrls {
     pub(crate) fn set(&self, region: &str, console_url: Option<&str>) {
         let url =
             console_url.and_then(tombolo_findings::admin_url_of).filter(|url| !url.is_empty());
-        let mut urls = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut urls = self.0.lock();
         match url.and_then(|url| url.parse().ok()) {
             Some(url) => urls.insert(region.to_owned(), url),
             None => urls.remove(region),
@@ -33,7 +34,7 @@ impl AdminUrls {
     }
 
     pub(crate) fn get(&self, region: &str) -> Option<String> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(region).map(ToString::to_string)
+        self.0.lock().get(region).map(ToString::to_string)
     }
 }
 

@@ -24,9 +24,10 @@ mod spaces;
 
 use std::collections::BTreeMap;
 use std::future;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures_util::future::LocalBoxFuture;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tombolo_replication::access::{Grant, Grants, Principal, RequestLimits, Scope};
 
@@ -51,10 +52,10 @@ pub(crate) struct Mock {
 
 impl Backend for Mock {
     fn call(&self, call: AdminCall) -> LocalBoxFuture<'static, Result<AdminReply, String>> {
-        self.calls.lock().unwrap().push(call.clone());
+        self.calls.lock().push(call.clone());
         let path = call.target.split('?').next().unwrap().to_owned();
         let key = (call.peer.unwrap_or(OWN.into()), path);
-        let body = match self.resources.lock().unwrap().get(&key) {
+        let body = match self.resources.lock().get(&key) {
             Some(body) => body.clone(),
             None if call.method == "GET" => return Box::pin(future::pending()),
             None => json!({}),
@@ -93,7 +94,7 @@ impl Mock {
     /// Changes the answer of `region` to `/v1/{name}`.
     fn edit(&self, region: &str, name: &str, change: impl FnOnce(&mut Value)) {
         let key = (region.to_owned(), format!("/v1/{name}"));
-        change(self.resources.lock().unwrap().entry(key).or_default());
+        change(self.resources.lock().entry(key).or_default());
     }
 
     fn set_link(&self, from: &str, to: &str, state: &str, reason: &str) {
@@ -107,7 +108,7 @@ impl Mock {
     }
 
     async fn request(self: &Arc<Self>, target: &str, form: Option<&str>) -> ConsoleResponse {
-        let principal = self.principal.lock().unwrap().clone();
+        let principal = self.principal.lock().clone();
         self.console
             .respond(self.clone(), ConsoleRequest { principal, ..request(target, form) })
             .await
@@ -117,7 +118,7 @@ impl Mock {
     fn sign_in(&self, id: &str, grants: impl Into<Grants>) {
         let name = format!("<{id}>");
         let limits = RequestLimits::default();
-        *self.principal.lock().unwrap() =
+        *self.principal.lock() =
             Some(Arc::new(Principal { id: id.into(), name, grants: grants.into(), limits }));
     }
 
@@ -132,14 +133,14 @@ impl Mock {
 
     /// The method and target of every call but `GET`.
     fn changes(&self) -> Vec<String> {
-        let calls = self.calls.lock().unwrap();
+        let calls = self.calls.lock();
         let changes = calls.iter().filter(|call| call.method != "GET");
         changes.map(|call| format!("{} {}", call.method, call.target)).collect()
     }
 
     /// The body of every call but `GET`.
     fn bodies(&self) -> Vec<String> {
-        let calls = self.calls.lock().unwrap();
+        let calls = self.calls.lock();
         let changes = calls.iter().filter(|call| call.method != "GET");
         changes.map(|call| String::from_utf8_lossy(&call.body).into_owned()).collect()
     }

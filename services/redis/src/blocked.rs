@@ -9,8 +9,9 @@
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 use tombolo_api::mount::Resource;
@@ -20,7 +21,7 @@ use tombolo_keyspace::Awaited;
 use tombolo_region::memory::{Pool, PoolLimit, PoolPermit, PoolRefusal, UserId};
 use tombolo_region::{CheckedView, Found, GrantedKey, RequestError, SubmitError, host};
 
-use crate::{ServerState, lock};
+use crate::ServerState;
 
 /// The most keys that blocked clients wait for. A key counts once for each client.
 pub(crate) const BLOCKED_KEYS_MAX: usize = 100_000;
@@ -74,7 +75,7 @@ impl<K: Ord + Clone> BlockedClients<K> {
         user: Option<UserId>,
     ) -> Result<QueuePlaces<'_, K>, PoolRefusal> {
         let permit = self.pool.take_many(user, keys.len())?;
-        let mut queues = lock(&self.queues);
+        let mut queues = self.queues.lock();
         let ready = Arc::new(Notify::new());
         for (key, awaited) in &keys {
             queues
@@ -98,7 +99,7 @@ impl<K: Ord + Clone> BlockedClients<K> {
 
 impl<K: Ord> Drop for QueuePlaces<'_, K> {
     fn drop(&mut self) {
-        let mut queues = lock(&self.blocked.queues);
+        let mut queues = self.blocked.queues.lock();
         for (key, _) in &self.keys {
             let Some(queue) = queues.get_mut(key) else { continue };
             queue.retain(|command| !Arc::ptr_eq(&command.ready, &self.ready));
@@ -115,7 +116,7 @@ impl ServerState {
     /// Runs until the region stops.
     pub(crate) async fn wake_blocked(self: Arc<Self>) {
         loop {
-            let keys: Vec<_> = lock(&self.blocked.queues).keys().cloned().collect();
+            let keys: Vec<_> = self.blocked.queues.lock().keys().cloned().collect();
             let view = self.region.view();
             let count = keys.len();
             let began = Instant::now();
@@ -192,7 +193,7 @@ impl ServerState {
         let mut draft = Draft::new(state, now_ms);
         let has_expired = may_expire && draft.is_empty();
         let mut next = draft.deadline().map_or(NextLook::Never, NextLook::At);
-        let queues = lock(&self.blocked.queues);
+        let queues = self.blocked.queues.lock();
         let Some(queue) = queues.get(key) else { return NextLook::Never };
         let mut supplies = BTreeMap::new();
         for BlockedCommand { awaited, ready } in queue {
@@ -222,6 +223,6 @@ mod tests {
         assert!(blocked.enter(another.clone(), None).is_err());
         drop(first);
         assert!(blocked.enter(another, None).is_ok());
-        assert!(lock(&blocked.queues).is_empty());
+        assert!(blocked.queues.lock().is_empty());
     }
 }

@@ -9,8 +9,9 @@ mod remote;
 mod waiting;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout_at};
 use tombolo_api::mount::Resource;
@@ -24,9 +25,9 @@ use tombolo_resp::{Bytes, Reply};
 use self::outbox::OutboxMessage;
 pub(crate) use self::outbox::{MessageMemory, SubscriberOutbox};
 use self::waiting::{PublishedMessage, WaitingMessages};
+use crate::ServerState;
 use crate::clients::ClientEntry;
 use crate::error::share_refusal;
-use crate::{ServerState, lock};
 
 /// The size of all distinct patterns. Every message is compared with them.
 const CHANNEL_PATTERNS_BYTES_MAX: usize = 16 << 10;
@@ -96,13 +97,13 @@ impl Channels {
         outbox: &Arc<SubscriberOutbox>,
         percent: usize,
     ) -> Result<(), Reply> {
-        let mut subscriptions = lock(&self.subscriptions);
+        let mut subscriptions = self.subscriptions.lock();
         let names = subscriptions.get_mut(by);
         if by == SubscribeBy::Pattern && added.iter().any(|name| !names.contains_key(*name)) {
             let new = added.iter().filter(|name| !names.contains_key(**name));
             let new_bytes: usize = new.map(|name| name.len()).sum();
             let used_bytes = bytes_of(names) + new_bytes;
-            let principal = lock(&outbox.principal).clone();
+            let principal = outbox.principal.lock().clone();
             if let Some(user) = principal.filter(|principal| principal.is_user()) {
                 let limit = PoolLimit::new("patterns", CHANNEL_PATTERNS_BYTES_MAX, percent);
                 let held_bytes = bytes_held_by(&user, names) + new_bytes;
@@ -121,7 +122,7 @@ impl Channels {
     }
 
     pub(crate) fn unsubscribe(&self, by: SubscribeBy, name: &[u8], outbox: &Arc<SubscriberOutbox>) {
-        let mut subscriptions = lock(&self.subscriptions);
+        let mut subscriptions = self.subscriptions.lock();
         let names = subscriptions.get_mut(by);
         let Some(outboxes) = names.get_mut(name) else { return };
         outboxes.retain(|other| !Arc::ptr_eq(other, outbox));
@@ -131,11 +132,11 @@ impl Channels {
     }
 
     pub(crate) fn names(&self, by: SubscribeBy) -> Vec<Bytes> {
-        lock(&self.subscriptions).get(by).keys().cloned().collect()
+        self.subscriptions.lock().get(by).keys().cloned().collect()
     }
 
     pub(crate) fn resources(&self) -> [Resource; 3] {
-        let [messages, bytes] = lock(&self.waiting).resources();
+        let [messages, bytes] = self.waiting.lock().resources();
         let patterns = Resource::bytes(
             "redis_patterns",
             "the patterns of Redis subscribers",
@@ -146,11 +147,11 @@ impl Channels {
 
     /// Counts the channels or patterns that have subscribers.
     pub(crate) fn count(&self, by: SubscribeBy) -> usize {
-        lock(&self.subscriptions).get(by).len()
+        self.subscriptions.lock().get(by).len()
     }
 
     pub(crate) fn is_subscribed(&self, channel: &[u8], outbox: &Arc<SubscriberOutbox>) -> bool {
-        let subscriptions = lock(&self.subscriptions);
+        let subscriptions = self.subscriptions.lock();
         let mut outboxes = subscriptions.names.get(channel).into_iter().flatten();
         outboxes.any(|other| Arc::ptr_eq(other, outbox))
     }
@@ -161,7 +162,7 @@ impl Channels {
         channel: &[u8],
         outbox: &Arc<SubscriberOutbox>,
     ) -> Vec<Bytes> {
-        let subscriptions = lock(&self.subscriptions);
+        let subscriptions = self.subscriptions.lock();
         let is_own = |other: &Arc<SubscriberOutbox>| Arc::ptr_eq(other, outbox);
         let matching = receivers(&subscriptions, ChannelKind::Ordinary, channel, is_own);
         matching.filter_map(|(pattern, _)| pattern.cloned()).collect()
@@ -170,11 +171,11 @@ impl Channels {
 
 impl Subscribers for Channels {
     fn pattern_bytes(&self) -> usize {
-        bytes_of(&lock(&self.subscriptions).patterns)
+        bytes_of(&self.subscriptions.lock().patterns)
     }
 
     fn receivers(&self, kind: ChannelKind, channel: &[u8]) -> usize {
-        receivers(&lock(&self.subscriptions), kind, channel, |_| true)
+        receivers(&self.subscriptions.lock(), kind, channel, |_| true)
             .map(|(_, outboxes)| outboxes.len())
             .sum()
     }
@@ -187,7 +188,7 @@ fn bytes_of(names: &BTreeMap<Bytes, Vec<Arc<SubscriberOutbox>>>) -> usize {
 /// Returns the size of the names to which some connection of `user` subscribes.
 fn bytes_held_by(user: &Principal, names: &BTreeMap<Bytes, Vec<Arc<SubscriberOutbox>>>) -> usize {
     let is_own = |outbox: &Arc<SubscriberOutbox>| {
-        lock(&outbox.principal).as_ref().is_some_and(|principal| principal.id == user.id)
+        outbox.principal.lock().as_ref().is_some_and(|principal| principal.id == user.id)
     };
     let held = names.iter().filter(|(_, outboxes)| outboxes.iter().any(is_own));
     held.map(|(name, _)| name.len()).sum()
@@ -231,7 +232,7 @@ impl ServerState {
                 content,
             };
             {
-                let mut waiting = lock(&self.channels.waiting);
+                let mut waiting = self.channels.waiting.lock();
                 self.send_to_regions(&published);
                 self.accept(&mut waiting, published);
             }
@@ -263,7 +264,7 @@ impl ServerState {
         loop {
             let began = Instant::now();
             let (visible, count, deadline) = {
-                let mut waiting = lock(&self.channels.waiting);
+                let mut waiting = self.channels.waiting.lock();
                 let visible = Arc::clone(self.region.view().vector());
                 let dropped = waiting.release(&visible, began, &mut |due| self.deliver(&due));
                 let metrics = &self.metrics;
@@ -315,9 +316,9 @@ impl ServerState {
         content: &Bytes,
         check: Option<GrantCheck>,
     ) {
-        let subscriptions = lock(&self.channels.subscriptions);
+        let subscriptions = self.channels.subscriptions.lock();
         let is_granted = |outbox: &Arc<SubscriberOutbox>| {
-            check.is_none_or(|check| lock(&outbox.principal).as_deref().is_none_or(check))
+            check.is_none_or(|check| outbox.principal.lock().as_deref().is_none_or(check))
         };
         for (pattern, outboxes) in receivers(&subscriptions, kind, channel, is_granted) {
             let mut parts = match pattern {

@@ -8,8 +8,9 @@ use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::collections::BTreeMap;
 use std::io;
 use std::os::fd::{AsRawFd as _, RawFd};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tombolo_api::mount::Socket;
@@ -19,7 +20,6 @@ use tombolo_settings::Listener;
 use tombolo_tls::TlsStream;
 
 use crate::channels::SubscriberOutbox;
-use crate::lock;
 
 #[derive(Debug, Default)]
 pub(crate) struct ClientRegistry {
@@ -138,20 +138,20 @@ impl ClientRegistry {
             facts: Mutex::default(),
             is_killed: AtomicBool::new(false),
         });
-        lock(&self.entries).insert(entry.id, Arc::clone(&entry));
+        self.entries.lock().insert(entry.id, Arc::clone(&entry));
         ClientRegistration { registry: self, entry }
     }
 
     pub(crate) fn get(&self, id: usize) -> Option<Arc<ClientEntry>> {
-        lock(&self.entries).get(&id).cloned()
+        self.entries.lock().get(&id).cloned()
     }
 
     pub(crate) fn all(&self) -> Vec<Arc<ClientEntry>> {
-        lock(&self.entries).values().cloned().collect()
+        self.entries.lock().values().cloned().collect()
     }
 
     pub(crate) fn count(&self) -> usize {
-        lock(&self.entries).len()
+        self.entries.lock().len()
     }
 
     /// Counts all connections since the start.
@@ -161,7 +161,7 @@ impl ClientRegistry {
 
     /// Closes a connection. A command that is being executed finishes first.
     pub(crate) fn kill(&self, client: &ClientEntry) {
-        lock(&self.entries).remove(&client.id);
+        self.entries.lock().remove(&client.id);
         client.is_killed.store(true, Ordering::Release);
         client.outbox.wake();
     }
@@ -169,13 +169,13 @@ impl ClientRegistry {
 
 impl Drop for ClientRegistration<'_> {
     fn drop(&mut self) {
-        lock(&self.registry.entries).remove(&self.entry.id);
+        self.registry.entries.lock().remove(&self.entry.id);
     }
 }
 
 impl ClientEntry {
     pub(crate) fn facts(&self) -> ClientFacts {
-        lock(&self.facts).clone()
+        self.facts.lock().clone()
     }
 
     pub(crate) fn is_killed(&self) -> bool {
@@ -184,7 +184,7 @@ impl ClientEntry {
 
     /// Changes the blockage if it is `from`. Returns true if it was.
     pub(crate) fn change_blockage(&self, from: Blockage, to: Blockage) -> bool {
-        let mut facts = lock(&self.facts);
+        let mut facts = self.facts.lock();
         let is_expected = facts.blockage == from;
         if is_expected {
             facts.blockage = to;

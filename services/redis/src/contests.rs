@@ -8,9 +8,10 @@ mod detector;
 
 use core::pin::pin;
 use core::time::Duration;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures_util::future::select;
+use parking_lot::Mutex;
 use tombolo_bodies::region::RedisContestBody;
 use tombolo_causality::RegionId;
 use tombolo_datatypes::redis::key_bytes;
@@ -21,7 +22,6 @@ use tombolo_replication::access::{Grants, Scope};
 use tombolo_replication::{ItemKey, TableId, TableName};
 
 use self::detector::ContestDetector;
-use crate::lock;
 
 const ANNOUNCEMENT_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -42,7 +42,7 @@ impl Contests {
             acquisitions.retain(|it| !matches(pattern.as_bytes(), &key_bytes(it.key.as_str())));
         }
         let now_ms = self.region.now_ms();
-        let mut detector = lock(&self.detector);
+        let mut detector = self.detector.lock();
         for Acquisition { kind, key } in acquisitions {
             detector.record(kind, ItemKey { table, key }, now_ms);
         }
@@ -50,14 +50,14 @@ impl Contests {
 
     /// Returns the number of contested databases.
     pub(crate) fn count(&self) -> usize {
-        let detector = lock(&self.detector);
+        let detector = self.detector.lock();
         detector.contests().filter_map(|it| self.without_home(it.latest.item.table)).count()
     }
 
     /// Lists the contested databases of `grants`. It names only keys that they may read.
     pub(crate) fn report(&self, grants: &Grants) -> Vec<RedisContestBody> {
         let mut bodies = Vec::new();
-        for contest in lock(&self.detector).contests() {
+        for contest in self.detector.lock().contests() {
             let ItemKey { table, key } = &contest.latest.item;
             let Some(table) = self.without_home(*table) else { continue };
             let allows = |scope| grants.allows_some_key(scope, table.as_str());
@@ -86,7 +86,7 @@ impl Contests {
     async fn announce(&self) {
         loop {
             tokio::time::sleep(ANNOUNCEMENT_INTERVAL).await;
-            let digests = lock(&self.detector).tick(self.region.now_ms());
+            let digests = self.detector.lock().tick(self.region.now_ms());
             if !digests.is_empty() {
                 let channel = RedisAcquisitions::CHANNEL.to_vec();
                 let payload = RedisAcquisitions(digests).encode();
@@ -105,7 +105,7 @@ impl Contests {
                     continue;
                 }
             };
-            let contested = lock(&self.detector).compare(peer, &digests);
+            let contested = self.detector.lock().compare(peer, &digests);
             for table in contested.into_iter().filter_map(|table| self.without_home(table)) {
                 let home = self.region.name().min(peer);
                 tracing::warn!(

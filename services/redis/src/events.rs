@@ -16,9 +16,10 @@ mod schedule;
 mod timers;
 
 use core::time::Duration;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 use tombolo_datatypes::redis::key_bytes;
@@ -33,7 +34,6 @@ use tombolo_settings::KeyspaceEvents;
 
 pub(crate) use self::notifier::notify_listeners;
 use self::queue::{EventQueue, QueuedWork};
-use crate::lock;
 use crate::tracking::DatabaseKey;
 
 /// The memory of the writes that wait for their events.
@@ -119,7 +119,7 @@ impl Events {
     }
 
     pub(crate) fn setting(&self) -> KeyspaceEvents {
-        lock(&self.listeners).setting
+        self.listeners.lock().setting
     }
 
     pub(crate) fn set(&self, change: impl FnOnce(KeyspaceEvents) -> KeyspaceEvents) {
@@ -142,7 +142,7 @@ impl Events {
         if !self.is_on() {
             return;
         }
-        let last = lock(&self.queue).last_number();
+        let last = self.queue.lock().last_number();
         let mut finished = self.finished.subscribe();
         let delivered = timeout(DELIVERY_WAIT, finished.wait_for(|number| *number >= last));
         if Box::pin(delivered).await.is_err() {
@@ -155,18 +155,18 @@ impl Events {
     }
 
     fn notifications(&self) -> Option<KeyspaceEvents> {
-        lock(&self.listeners).notifications()
+        self.listeners.lock().notifications()
     }
 
     fn update(&self, change: impl FnOnce(&mut EventListeners)) {
-        let mut listeners = lock(&self.listeners);
+        let mut listeners = self.listeners.lock();
         change(&mut listeners);
         let is_on = listeners.trackers > 0 || listeners.notifications().is_some();
         if is_on == self.is_on() {
             return;
         }
         // The lock keeps the leader's first group behind the start.
-        let mut queue = lock(&self.queue);
+        let mut queue = self.queue.lock();
         self.region.transition_slot().set_listening(is_on);
         if is_on {
             queue.start(self.region.view().catalog(), self.region.expiry_ms());
@@ -179,7 +179,7 @@ impl Events {
 
 impl TransitionListener for Events {
     fn published(&self, group: GroupTransitions, catalog: &Arc<Catalog>) {
-        let mut queue = lock(&self.queue);
+        let mut queue = self.queue.lock();
         let before = queue.last_number();
         queue.follow_catalog(catalog);
         // Clients cannot read the writes of a state transfer before its end, which is a gap.
@@ -211,7 +211,7 @@ impl CommandListener for Events {
 
     fn without_change(&self, events: Arc<CommandEvents>) {
         let step = AtomicTransitions { note: Some(events), ..AtomicTransitions::default() };
-        self.dropped.inc_by(lock(&self.queue).add_steps(vec![step]));
+        self.dropped.inc_by(self.queue.lock().add_steps(vec![step]));
         self.queued.notify_one();
     }
 }

@@ -27,10 +27,11 @@ mod stream;
 mod tracking;
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread::{self, ThreadId};
 
 use futures_util::future::LocalBoxFuture;
+use parking_lot::Mutex;
 use tokio::task::{JoinHandle, spawn_local};
 use tombolo_api::mount::{Admission, Fills, RedisEdit, Resource, Socket, SocketService};
 use tombolo_bodies::region::RedisContestBody;
@@ -130,7 +131,7 @@ impl Redis {
 
 impl ServerState {
     fn combiner_of_this_worker(&self) -> Combiner {
-        lock(&self.combiners).entry(thread::current().id()).or_default().clone()
+        self.combiners.lock().entry(thread::current().id()).or_default().clone()
     }
 }
 
@@ -186,8 +187,4 @@ impl Drop for Redis {
     fn drop(&mut self) {
         self.tasks.iter().for_each(JoinHandle::abort);
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -8,8 +8,9 @@ mod news;
 
 use core::time::Duration;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, Sleep, sleep};
 use tombolo_causality::{CollectFew as _, RegionId};
@@ -20,8 +21,8 @@ use tombolo_region::host;
 use tombolo_region::memory::{MemoryBudget, Reservation, SMALL_BYTES};
 
 use self::counts::{CountsCopy, CountsSender, SubscriberCounts};
+use crate::ServerState;
 use crate::channels::SubscribeBy;
-use crate::{ServerState, lock};
 
 const REPORTS_CHANNEL: &[u8] = b"listeners/redis";
 
@@ -101,7 +102,7 @@ impl PeerListeners {
     /// Records that this region has gained or lost subscribers of a channel.
     pub(crate) fn add_subscribers(&self, by: SubscribeBy, name: &[u8], change: i32) {
         let Some(channel) = digest(by, name) else { return };
-        let mut table = lock(&self.table);
+        let mut table = self.table.lock();
         let before = table.own.get(channel);
         let after = before.saturating_add_signed(change);
         table.own.set(channel, after);
@@ -114,20 +115,20 @@ impl PeerListeners {
     /// Counts the subscribers of a channel in this region and the connected ones.
     pub(crate) fn subscribers(&self, by: SubscribeBy, name: &[u8]) -> i64 {
         let Some(channel) = digest(by, name) else { return 0 };
-        let table = lock(&self.table);
+        let table = self.table.lock();
         let all = table.present().map(|(_, peer)| &peer.copy.counts).chain([&table.own]);
         all.map(|counts| i64::from(counts.get(channel))).sum()
     }
 
     /// Returns the last status of each listener, even if it is away.
     pub(crate) fn known(&self) -> BTreeMap<RegionId, ListenerStatus> {
-        let table = lock(&self.table);
+        let table = self.table.lock();
         table.peers.iter().map(|(region, peer)| (*region, peer.status.clone())).collect_few()
     }
 
     /// Returns the listeners that are connected and ready, the nearest first.
     pub(crate) fn ready(&self) -> Vec<(RegionId, ListenerStatus)> {
-        let table = lock(&self.table);
+        let table = self.table.lock();
         let ready = table.present().filter(|(_, peer)| peer.status.is_ready);
         ready.map(|(region, peer)| (*region, peer.status.clone())).collect()
     }
@@ -202,7 +203,7 @@ impl ServerState {
         let mut subscriber = self.region.pubsub().subscribe(REPORTS_CHANNEL);
         while let Some((region, publication)) = subscriber.next().await {
             match ListenerReport::decode(&publication.payload) {
-                Ok(report) => lock(&self.peers.table).receive(region, report),
+                Ok(report) => self.peers.table.lock().receive(region, report),
                 Err(error) => tracing::warn!(%region, %error, "invalid report of a Redis listener"),
             }
             self.peers.changed.notify_one();
@@ -223,7 +224,7 @@ impl ServerState {
                 reported_at = Instant::now();
             }
             let (listener, sentinel) = &reported;
-            let reports = lock(&self.peers.table).reports(listener, to);
+            let reports = self.peers.table.lock().reports(listener, to);
             let upgraded = self.region.connected_peers(SentinelStatus::PROTOCOL_MIN);
             for (region, mut report) in reports {
                 report.sentinel = upgraded.contains(&region).then(|| sentinel.clone());
@@ -251,7 +252,7 @@ impl ServerState {
     fn check_links(&self) -> bool {
         let connected = self.region.connected_peers(ListenerReport::PROTOCOL_MIN);
         let members = self.region.members();
-        let mut table = lock(&self.peers.table);
+        let mut table = self.peers.table.lock();
         let has_new_link = connected.iter().any(|region| !table.connected.contains(region));
         for region in core::mem::take(&mut table.connected) {
             if let Some(peer) = table.peers.get_mut(&region) {

@@ -14,8 +14,8 @@ mod switches;
 
 use core::sync::atomic::{AtomicBool, Ordering};
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::Mutex;
 
+use parking_lot::Mutex;
 use tombolo_causality::RegionId;
 use tombolo_keyspace::{Readiness, Succession};
 use tombolo_protocol::{ListenerAddresses, ListenerStatus, SentinelStatus};
@@ -23,10 +23,10 @@ use tombolo_redis_executor::channel::SWITCH_MASTER;
 use tombolo_region::RestrictedRegion;
 use tombolo_settings::PeerAddress;
 
+use crate::ServerState;
 use crate::channels::Channels;
 use crate::clients::{ClientEntry, ClientSocket};
 use crate::peers::CHECK_INTERVAL;
-use crate::{ServerState, lock};
 
 /// The names that manuals and charts give to a master.
 const USUAL_NAMES: [&str; 6] =
@@ -132,7 +132,7 @@ impl ServerState {
     pub(crate) fn record_question(&self, name: Option<&[u8]>) {
         self.sentinel.is_used.store(true, Ordering::Relaxed);
         if let Some(name) = name.filter(|name| self.named_region(name).is_none()) {
-            lock(&self.sentinel.asked_names).add(name);
+            self.sentinel.asked_names.lock().add(name);
         }
     }
 
@@ -151,7 +151,7 @@ impl ServerState {
         let mut names = BTreeSet::from(USUAL_NAMES.map(str::to_owned));
         names.extend(self.named_regions().iter().map(RegionId::to_string));
         names.extend(self.region.settings().redis.master_names.iter().cloned());
-        names.extend(lock(&self.sentinel.asked_names).0.iter().cloned());
+        names.extend(self.sentinel.asked_names.lock().0.iter().cloned());
         names.extend(self.peers.known().into_values().flat_map(|status| status.master_names));
         names
     }
@@ -187,7 +187,7 @@ impl ServerState {
             if self.region.is_serving() { Readiness::Ready } else { Readiness::NotReady };
         let members = self.region.members();
         let regions = members.listed().iter().map(|member| member.region);
-        let master = lock(&self.sentinel.succession).master(named, regions, (own, readiness));
+        let master = self.sentinel.succession.lock().master(named, regions, (own, readiness));
         master.ok_or(NoMaster::Unknown)
     }
 
@@ -229,7 +229,7 @@ impl ServerState {
             let Ok(address) = address.parse() else { continue };
             let is_ready = if is_named_after_region {
                 // A minority still names a master that it does not hear, but vouches for no such sentinel.
-                let succession = lock(&self.sentinel.succession);
+                let succession = self.sentinel.succession.lock();
                 let readiness = if succession.is_minority() {
                     news.readiness
                 } else {
@@ -254,7 +254,7 @@ impl ServerState {
             address: self.announced_address().map(|it| it.to_string()).unwrap_or_default(),
             is_advertised: self.region.settings().redis.advertise.is_some(),
             is_ready: self.region.is_serving(),
-            master_names: lock(&self.sentinel.asked_names).0.iter().cloned().collect(),
+            master_names: self.sentinel.asked_names.lock().0.iter().cloned().collect(),
         }
     }
 

@@ -5,13 +5,14 @@
 
 use core::time::Duration;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::thread::{self, ThreadId};
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use tombolo_causality::CollectFew as _;
 
-use crate::{ServerState, lock};
+use crate::ServerState;
 
 /// The distinct error codes that are counted. A script can invent any number of them.
 const ERROR_CODES_MAX: usize = 128;
@@ -76,7 +77,7 @@ impl CallTally {
     }
 
     pub(crate) fn flush(&mut self, received_bytes: u64, sent_bytes: u64) {
-        let mut totals = lock(&self.worker);
+        let mut totals = self.worker.lock();
         totals.received_bytes += received_bytes;
         totals.sent_bytes += sent_bytes;
         for (name, calls) in self.calls.drain(..) {
@@ -89,7 +90,7 @@ impl Statistics {
     /// Returns a tally for a connection of this thread.
     pub(crate) fn tally(&self) -> CallTally {
         let thread = thread::current().id();
-        let mut workers = lock(&self.workers);
+        let mut workers = self.workers.lock();
         let place = workers.iter().position(|(known, _)| *known == thread).unwrap_or_else(|| {
             workers.push((thread, Arc::default()));
             workers.len() - 1
@@ -99,8 +100,8 @@ impl Statistics {
 
     pub(crate) fn of_all_workers(&self) -> CommandTotals {
         let mut sum = CommandTotals::default();
-        for (_, worker) in lock(&self.workers).iter() {
-            let totals = lock(worker);
+        for (_, worker) in self.workers.lock().iter() {
+            let totals = worker.lock();
             sum.received_bytes += totals.received_bytes;
             sum.sent_bytes += totals.sent_bytes;
             for (name, calls) in &totals.commands {
@@ -115,18 +116,18 @@ impl Statistics {
         let word = line.split(' ').next().unwrap_or_default();
         let is_code = (1..=ERROR_CODE_BYTES_MAX).contains(&word.len())
             && word.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'_');
-        let mut errors = lock(&self.errors);
+        let mut errors = self.errors.lock();
         let has_room = errors.len() < ERROR_CODES_MAX || errors.contains_key(word);
         let code = if is_code && has_room { word } else { "ERR" };
         *errors.entry(code.to_owned()).or_default() += 1;
     }
 
     pub(crate) fn errors(&self) -> BTreeMap<String, u64> {
-        lock(&self.errors).clone()
+        self.errors.lock().clone()
     }
 
     pub(crate) fn commands_per_second(&self) -> f64 {
-        *lock(&self.commands_per_second)
+        *self.commands_per_second.lock()
     }
 }
 
@@ -147,7 +148,7 @@ impl ServerState {
     }
 
     pub(crate) fn totals_since_reset(&self) -> Vec<(&'static str, u64)> {
-        let baseline = lock(&self.statistics.baseline);
+        let baseline = self.statistics.baseline.lock();
         let mut totals = self.totals();
         for (name, total) in &mut totals {
             *total = total.saturating_sub(baseline.get(name).copied().unwrap_or(0));
@@ -156,10 +157,10 @@ impl ServerState {
     }
 
     pub(crate) fn reset_statistics(&self) {
-        *lock(&self.statistics.baseline) = self.totals().into_iter().collect_few();
-        lock(&self.statistics.errors).clear();
-        for (_, worker) in lock(&self.statistics.workers).iter() {
-            *lock(worker) = CommandTotals::default();
+        *self.statistics.baseline.lock() = self.totals().into_iter().collect_few();
+        self.statistics.errors.lock().clear();
+        for (_, worker) in self.statistics.workers.lock().iter() {
+            *worker.lock() = CommandTotals::default();
         }
     }
 
@@ -171,7 +172,7 @@ impl ServerState {
             tokio::time::sleep(RATE_INTERVAL).await;
             let commands = u32::try_from(self.metrics.commands.get() - before).unwrap_or(u32::MAX);
             let rate = f64::from(commands) / began.elapsed().as_secs_f64();
-            *lock(&self.statistics.commands_per_second) = rate;
+            *self.statistics.commands_per_second.lock() = rate;
         }
     }
 }

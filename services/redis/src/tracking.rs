@@ -19,7 +19,7 @@ use tombolo_resp::{Bytes, Protocol, Reply};
 pub(crate) use self::options::{TrackingMode, TrackingOptions};
 use self::table::Invalidation;
 pub(crate) use self::table::{TRACKING_BYTES_MAX, TrackingTable};
-use crate::{ServerState, lock};
+use crate::ServerState;
 
 /// The channel on which a RESP2 connection gets invalidations.
 pub(crate) const INVALIDATION_CHANNEL: &str = "__redis__:invalidate";
@@ -47,7 +47,7 @@ impl DatabaseKey {
 impl ServerState {
     /// Works on the tracking table, and sends the invalidations that result.
     pub(crate) fn with_tracking<T>(&self, work: impl FnOnce(&mut TrackingTable) -> T) -> T {
-        let mut table = lock(&self.tracking);
+        let mut table = self.tracking.lock();
         let output = work(&mut table);
         for invalidation in table.take_invalidations() {
             self.send_invalidation(&table, invalidation);

@@ -9,12 +9,12 @@ mod directed;
 use std::io::{self, Write as _};
 use std::ops::Range;
 use std::process::ExitCode;
-use std::sync::Mutex;
 use std::sync::atomic::AtomicBool;
 use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
+use parking_lot::Mutex;
 use tombolo_server::logging;
 use tombolo_simulation::{
     CampaignSummary, FailedWorld, FaultKind, PathKind, Scenario, WorldPlan, campaign, known_seeds,
@@ -151,7 +151,7 @@ fn many(
     }
     let last = Mutex::new((Instant::now(), 0));
     let report = |summary: &CampaignSummary| {
-        let Ok(mut last) = last.lock() else { return };
+        let mut last = last.lock();
         // Report failures at once, so that the user can follow a long run and stop it.
         for failed in &summary.failed[last.1..] {
             let found = brief(&failed.violation.to_string());

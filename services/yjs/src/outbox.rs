@@ -5,11 +5,12 @@
 use core::cell::Cell;
 use std::collections::VecDeque;
 use std::rc::Rc;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use actix_http::ws::{OpCode, Parser};
 use actix_web::web::{Bytes, BytesMut};
 use futures_util::{Stream, stream};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, SetOnce};
 use tombolo_region::memory::{Account, MemoryBudget, Purpose, Reservation, SMALL_BYTES, UserId};
 
@@ -160,7 +161,7 @@ impl EditorOutbox {
     }
 
     fn try_push(&self, frame: OutgoingFrame) -> Result<(), CloseCause> {
-        let mut backlog = self.backlog();
+        let mut backlog = self.backlog.lock();
         if self.closed.initialized() {
             return Ok(());
         }
@@ -194,7 +195,7 @@ impl EditorOutbox {
     /// Replaces the backlog by a close frame. The first reason counts.
     pub(crate) fn close(&self, close: CloseCause) {
         if self.closed.set(close).is_ok() {
-            *self.backlog() = Backlog::default();
+            *self.backlog.lock() = Backlog::default();
             self.changed.notify_one();
         }
     }
@@ -227,7 +228,7 @@ impl EditorOutbox {
     }
 
     fn pop(&self) -> Option<OutgoingFrame> {
-        let mut backlog = self.backlog();
+        let mut backlog = self.backlog.lock();
         let frame = backlog.frames.pop_front()?;
         backlog.bytes -= frame.len() + FRAME_BYTES;
         backlog.short_bytes -= frame.short_bytes();
@@ -236,10 +237,6 @@ impl EditorOutbox {
             *backlog = Backlog::default();
         }
         Some(frame)
-    }
-
-    fn backlog(&self) -> MutexGuard<'_, Backlog> {
-        self.backlog.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

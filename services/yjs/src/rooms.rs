@@ -5,9 +5,10 @@
 use core::pin::pin;
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use actix_web::http::StatusCode;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::spawn_local;
 use tombolo_api::mount::{Caller, Refusal, Resource};
@@ -239,6 +240,6 @@ impl Rooms {
     }
 
     fn inboxes(&self) -> MutexGuard<'_, BTreeMap<ItemKey, RoomInbox>> {
-        self.inboxes.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inboxes.lock()
     }
 }

@@ -14,10 +14,11 @@ mod restart;
 mod rivals;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwap;
+use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 use tombolo_causality::{CollectFew as _, Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_storage::View;

@@ -7,8 +7,9 @@ pub(crate) mod candidacy;
 
 use core::time::Duration;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::Instant;
 use tombolo_replication::space::placement::{NodeLeases, Placement, Standing};
@@ -90,7 +91,7 @@ impl Roster {
         change: impl FnOnce(&mut Candidacy) -> T,
     ) -> Option<T> {
         let key = LeaseKey::of(settings)?;
-        let RosterState { candidacies, others, .. } = &mut *self.state();
+        let RosterState { candidacies, others, .. } = &mut *self.state.lock();
         let candidacy = candidacies.entry(key).or_insert_with(|| Candidacy::new(key, settings));
         let before = (candidacy.announced(), candidacy.holder);
         let result = change(candidacy);
@@ -103,7 +104,7 @@ impl Roster {
 
     /// Adds the spaces to this node's entry.
     pub(crate) fn complete(&self, own: NodeRecord, spaces: &KnownSpaces) -> NodeRecord {
-        let state = &mut *self.state();
+        let state = &mut *self.state.lock();
         let is_dropped =
             |id| spaces.list.iter().any(|list| list.get(id).is_some_and(|space| space.is_dropped));
         state.candidacies.retain(|key, candidacy| {
@@ -125,7 +126,7 @@ impl Roster {
         default_holder: u64,
         others: Vec<Arc<NodeRecord>>,
     ) -> BTreeMap<String, Vec<CopyReport>> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.up_since.get_or_insert_with(Instant::now);
         state.default_holder = default_holder;
         if state.others != others {
@@ -139,13 +140,13 @@ impl Roster {
 
     /// Returns this node's name, once it has announced itself.
     pub(crate) fn own_name(&self) -> Option<String> {
-        let own = &self.state().own;
+        let own = &self.state.lock().own;
         own.spaces.is_some().then(|| own.name.clone())
     }
 
     /// Returns the name of the node that holds the lease of `default`.
     pub(crate) fn default_holder(&self) -> Option<String> {
-        let state = self.state();
+        let state = self.state.lock();
         let mut nodes = state.others.iter().map(Arc::as_ref).chain([&state.own]);
         let holder = nodes.find(|node| node.id != 0 && node.id == state.default_holder)?;
         Some(holder.name.clone())
@@ -153,17 +154,17 @@ impl Roster {
 
     /// Notes a failed look at the registry.
     pub(crate) fn interrupt(&self) {
-        self.state().up_since = None;
+        self.state.lock().up_since = None;
     }
 
     /// Returns true if the last look at the registry has succeeded.
     pub(crate) fn is_current(&self) -> bool {
-        self.state().up_since.is_some()
+        self.state.lock().up_since.is_some()
     }
 
     /// Returns the placement of `spaces`, and this node's position. It omits the node that has the id `dead` in a lease.
     pub(crate) fn placement(&self, spaces: &[SpaceId], dead: Option<u64>) -> (Placement, usize) {
-        let state = self.state();
+        let state = self.state.lock();
         let own = NodeSpaces {
             leases: state.candidacies.values().map(Candidacy::announced).collect(),
             ..state.own.spaces.clone().unwrap_or_default()
@@ -180,10 +181,6 @@ impl Roster {
             standings: spaces.iter().map(|space| standing(part, *space)).collect(),
         });
         (Placement(nodes.collect()), position)
-    }
-
-    fn state(&self) -> MutexGuard<'_, RosterState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

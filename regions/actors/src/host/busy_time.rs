@@ -3,8 +3,9 @@
 //! It includes the piece of work that is running. A layer can take a minute, and would otherwise count only at its end.
 
 use core::time::Duration;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
+
+use parking_lot::Mutex;
 
 /// The time for which a thread has worked. That thread records it, and any may read it.
 #[derive(Debug, Default)]
@@ -18,11 +19,11 @@ struct Periods {
 
 impl BusyTime {
     pub(crate) fn begin(&self, now: Instant) {
-        self.periods().running_since = Some(now);
+        self.0.lock().running_since = Some(now);
     }
 
     pub(crate) fn end(&self, now: Instant) {
-        let mut periods = self.periods();
+        let mut periods = self.0.lock();
         if let Some(since) = periods.running_since.take() {
             periods.ended += now - since;
         }
@@ -30,12 +31,8 @@ impl BusyTime {
 
     /// Returns the time of all work until `now`.
     pub(crate) fn total(&self, now: Instant) -> Duration {
-        let periods = self.periods();
+        let periods = self.0.lock();
         periods.ended + periods.running_since.map_or(Duration::ZERO, |since| now - since)
-    }
-
-    fn periods(&self) -> MutexGuard<'_, Periods> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

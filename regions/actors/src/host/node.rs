@@ -1,8 +1,9 @@
 //! A node is one process of a region whose storage is a database. It takes the lease, and keeps it renewed.
 
 use core::time::Duration;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, sleep_until};
 use tombolo_replication::space::placement::Standing;
 use tombolo_settings::Settings;
@@ -79,17 +80,17 @@ impl Node {
 
     /// Returns the id under which this node holds the lease, or asks for it.
     pub fn id(&self) -> u64 {
-        lock(&self.status).id
+        self.status.lock().id
     }
 
     /// Returns the holder that this node has last found.
     pub fn holder(&self) -> Option<u64> {
-        lock(&self.status).holder.clone().ok().flatten()
+        self.status.lock().holder.clone().ok().flatten()
     }
 
     /// Returns the error of this node's last look at the lease.
     pub fn outage(&self) -> Option<DatabaseError> {
-        lock(&self.status).holder.clone().err()
+        self.status.lock().holder.clone().err()
     }
 
     /// Waits until this node holds the lease, and renews it until it ends. An earlier lease must have ended.
@@ -103,8 +104,8 @@ impl Node {
         report: &(dyn Fn(Standing) + Sync),
         delay: &(dyn Fn() -> Duration + Sync),
     ) -> Result<Arc<Lease>, StartError> {
-        if lock(&self.status).is_used {
-            *lock(&self.status) = CandidateStatus {
+        if self.status.lock().is_used {
+            *self.status.lock() = CandidateStatus {
                 id: new_id()?,
                 is_used: false,
                 has_connected: true,
@@ -137,7 +138,7 @@ impl Node {
         let candidate = Arc::clone(&self.candidate);
         let id = self.id();
         let polled = in_background(move || {
-            let mut candidate = lock(&candidate);
+            let mut candidate = candidate.lock();
             let look = match candidate.poll_after(id, delay)? {
                 Some(lease) => LeaseLook::Taken(lease),
                 None => LeaseLook::Missed {
@@ -152,7 +153,7 @@ impl Node {
             Ok((look, candidate.holder()))
         });
         let polled = polled.await;
-        let mut status = lock(&self.status);
+        let mut status = self.status.lock();
         match polled {
             Ok((LeaseLook::Taken(lease), _)) => {
                 tracing::info!("this node has taken the lease");
@@ -203,7 +204,7 @@ impl Node {
 
     async fn save(&self) {
         let candidate = Arc::clone(&self.candidate);
-        if let Err(error) = in_background(move || lock(&candidate).save()).await {
+        if let Err(error) = in_background(move || candidate.lock().save()).await {
             let error = with_causes(&error);
             tracing::warn!(error, "cannot store the lease's revision in the data directory");
         }
@@ -244,8 +245,4 @@ pub async fn release(lease: Arc<Lease>) {
 
 fn new_id() -> Result<u64, StartError> {
     Ok(clock::random().map_err(StartError::Random)?.max(1))
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -3,9 +3,10 @@
 
 use core::time::Duration;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::thread::available_parallelism;
 
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 use tombolo_settings::MemoryShares;
@@ -70,7 +71,7 @@ impl FairPermits {
     }
 
     fn place(&self, owner: &str) -> Arc<ReadPermits> {
-        let mut places = self.places.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut places = self.places.lock();
         if let Some(place) = places.get(owner).and_then(Weak::upgrade) {
             return place;
         }
@@ -112,12 +113,12 @@ mod tests {
         let served = Mutex::new(String::new());
         let call = async |owner: &str| {
             let _permit = permits.acquire(owner).await.unwrap();
-            served.lock().unwrap().push_str(owner);
+            served.lock().push_str(owner);
             tokio::task::yield_now().await;
         };
         tokio::join!(call("a"), call("a"), call("a"), call("a"), call("b"));
-        assert_eq!(*served.lock().unwrap(), "aabaa");
+        assert_eq!(*served.lock(), "aabaa");
         call("c").await;
-        assert_eq!(permits.places.lock().unwrap().len(), 1);
+        assert_eq!(permits.places.lock().len(), 1);
     }
 }

@@ -14,8 +14,9 @@ use core::future::pending;
 use core::time::Duration;
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpStream};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::Instant;
 use tombolo_protocol::{Preamble, TunnelKind};
@@ -136,7 +137,7 @@ impl ReplicationPort {
     }
 
     fn acceptor(&self) -> Result<Arc<Acceptor>, StartError> {
-        let mut current = self.0.acceptor.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.0.acceptor.lock();
         if let Some(acceptor) = current.upgrade() {
             return Ok(acceptor);
         }
@@ -150,7 +151,7 @@ impl ReplicationPort {
 
 impl Router {
     fn takers(&self) -> MutexGuard<'_, Takers> {
-        let mut takers = self.takers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut takers = self.takers.lock();
         takers.retain(|_, (_, queue)| !queue.is_closed());
         takers
     }

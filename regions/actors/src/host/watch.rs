@@ -4,8 +4,9 @@
 //! order is random, which a simulation could not reproduce.
 
 use core::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::Arc;
 
+use parking_lot::{RwLock, RwLockReadGuard};
 use tokio::sync::Notify;
 
 /// All senders are gone, so the value never changes again.
@@ -40,7 +41,7 @@ pub(crate) fn channel<T>(value: T) -> (Sender<T>, Receiver<T>) {
 
 impl<T> WatchState<T> {
     fn read(&self) -> RwLockReadGuard<'_, T> {
-        self.value.read().unwrap_or_else(PoisonError::into_inner)
+        self.value.read()
     }
 }
 
@@ -68,7 +69,7 @@ impl<T> Sender<T> {
     /// Changes the value in place. Wakes the receivers only if `modify` returns true.
     pub(crate) fn send_if_modified(&self, modify: impl FnOnce(&mut T) -> bool) {
         {
-            let mut value = self.0.value.write().unwrap_or_else(PoisonError::into_inner);
+            let mut value = self.0.value.write();
             if !modify(&mut value) {
                 return;
             }

@@ -4,8 +4,9 @@
 //! them.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
+use parking_lot::{Mutex, MutexGuard};
 use tombolo_causality::RegionId;
 use tombolo_storage::CommitGroup;
 
@@ -24,7 +25,7 @@ impl CommitSignals {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<RegionId, watch::Sender<()>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -6,10 +6,11 @@
 //! bounds its queued inputs; the rest stays in its socket.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use actix::prelude::*;
 use arc_swap::ArcSwap;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 use tombolo_causality::ReplicaId;
 use tombolo_memory::{MemoryBudget, Reservation};
@@ -356,7 +357,7 @@ impl OpenDelivery {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Option<Vec<DeliveredChange>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Takes the changes and closes the delivery.

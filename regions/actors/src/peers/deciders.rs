@@ -6,8 +6,9 @@
 use core::cell::RefCell;
 use core::time::Duration;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::{Instant, sleep, timeout_at};
 use tombolo_causality::RegionId;
@@ -147,7 +148,7 @@ impl DeciderNotes {
         let permit = permit.map_err(|_| SubmitError::Stopping)?;
         let Some(writer) = &self.writer else { return Ok(()) };
         let changed = {
-            let mut writer = lock(writer);
+            let mut writer = writer.lock();
             let changed = self.deciders().take_changed(monotonic_ms());
             let is_aging = extent == Extent::All && !(writer.file.is_empty() && self.is_empty());
             let needs_rewrite = writer.is_behind || is_aging;
@@ -171,7 +172,7 @@ impl DeciderNotes {
     /// Appends the `changed` notes, or writes all anew. It blocks.
     fn write(&self, changed: Option<&[StoredNote]>) -> io::Result<()> {
         let Some(writer) = &self.writer else { return Ok(()) };
-        let mut writer = lock(writer);
+        let mut writer = writer.lock();
         let live = self.deciders().count();
         if !changed.map_or(Ok(false), |changed| writer.file.append(changed, live))? {
             let all = self.deciders().take_all(monotonic_ms());
@@ -182,7 +183,7 @@ impl DeciderNotes {
     }
 
     fn deciders(&self) -> MutexGuard<'_, Deciders> {
-        lock(&self.deciders)
+        self.deciders.lock()
     }
 }
 
@@ -269,8 +270,4 @@ fn refusal(error: &io::Error) -> SubmitError {
         Some(cause) => cause.clone().into(),
         None => SubmitError::NotNoted { detail: error.to_string() },
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

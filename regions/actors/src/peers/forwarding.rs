@@ -12,8 +12,9 @@ mod server;
 use core::fmt::Debug;
 use core::pin::Pin;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
+use parking_lot::Mutex;
 use tombolo_causality::RegionId;
 use tombolo_memory::MemoryBudget;
 use tombolo_protocol::ForwardedRequest;
@@ -109,7 +110,7 @@ impl ForwardHandlers {
         method: &'static str,
         handler: Weak<dyn ForwardHandler>,
     ) {
-        self.by_method.lock().unwrap_or_else(PoisonError::into_inner).insert(method, handler);
+        self.by_method.lock().insert(method, handler);
     }
 
     /// Returns true if no forwarded request of a client is running.
@@ -122,7 +123,7 @@ impl ForwardHandlers {
             let relay: Arc<Detours> = self.relay.get()?.upgrade()?;
             return Some(relay);
         }
-        let by_method = self.by_method.lock().unwrap_or_else(PoisonError::into_inner);
+        let by_method = self.by_method.lock();
         if let Some(handler) = by_method.get(request.method.as_str()) {
             return handler.upgrade();
         }

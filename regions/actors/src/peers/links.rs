@@ -16,9 +16,10 @@ mod status;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
+use parking_lot::{Mutex, MutexGuard};
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{PeerRelation, RefusalCode};
 use tombolo_settings::{Settings, SpaceIdentity};
@@ -259,25 +260,21 @@ impl Links {
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Link {
     pub(crate) fn health(&self) -> MutexGuard<'_, LinkHealth> {
-        lock(&self.health)
+        self.health.lock()
     }
 
     pub(crate) fn progress(&self) -> MutexGuard<'_, LinkProgress> {
-        lock(&self.progress)
+        self.progress.lock()
     }
 
     pub(crate) fn fork(&self) -> MutexGuard<'_, ForkState> {
-        lock(&self.fork)
+        self.fork.lock()
     }
 
     pub(crate) fn traffic(&self) -> MutexGuard<'_, LinkTraffic> {
-        lock(&self.traffic)
+        self.traffic.lock()
     }
 
     pub(crate) fn is_paused(&self) -> bool {

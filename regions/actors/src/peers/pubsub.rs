@@ -7,8 +7,9 @@
 //! messages.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tombolo_causality::RegionId;
 use tombolo_protocol::Publication;
@@ -97,7 +98,7 @@ impl PubSub {
         if message.bytes() > Publication::BYTES_MAX {
             return self.metrics.dropped.inc();
         }
-        let direct = self.direct.lock().unwrap_or_else(PoisonError::into_inner);
+        let direct = self.direct.lock();
         if let Some(queues) = direct.get(&peer) {
             self.metrics.dropped.inc_by(queues.offer(self.own, message));
         }
@@ -109,7 +110,7 @@ impl PubSub {
     }
 
     pub(crate) fn connect(&self, peer: RegionId) -> PeerQueue {
-        let mut queues = self.direct.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queues = self.direct.lock();
         let direct = queues.entry(peer).or_default().add(b"");
         PeerQueue { subscriber: self.connections.add(b""), direct, in_flight_bytes: 0, mark: None }
     }
@@ -129,7 +130,7 @@ impl Subscriber {
 impl PublicationQueues {
     fn add(&self, prefix: &'static [u8]) -> Subscriber {
         let (sender, receiver) = mpsc::channel(PUBLICATIONS_QUEUED_MAX);
-        let mut queues = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queues = self.0.lock();
         queues.retain(|queue| !queue.sender.is_closed());
         queues.push(PublicationQueue {
             prefix,
@@ -146,7 +147,7 @@ impl PublicationQueues {
             let permit = Arc::clone(&queue.bytes).try_acquire_many_owned(bytes).ok()?;
             queue.sender.try_send((region, message.clone(), permit)).ok()
         };
-        let queues = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let queues = self.0.lock();
         let open = queues.iter().filter(|queue| !queue.sender.is_closed());
         let matching = open.filter(|queue| message.channel.starts_with(queue.prefix));
         matching.map(|queue| u64::from(send(queue).is_none())).sum()

@@ -2,8 +2,9 @@
 //!
 //! It reads the newest frames of a file itself. Any other read runs on a blocking thread.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use tombolo_causality::ReplicaId;
 use tombolo_storage::{LogCursor, LogRead, LogReader, StorageError, View};
 
@@ -50,6 +51,6 @@ impl SharedLog {
     }
 
     fn lock(&self) -> MutexGuard<'_, LogReader> {
-        self.reader.lock().unwrap_or_else(PoisonError::into_inner)
+        self.reader.lock()
     }
 }

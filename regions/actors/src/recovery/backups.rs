@@ -6,9 +6,10 @@
 use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::{io, thread};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tombolo_causality::ReplicaId;
 use tombolo_protocol::TokenFile;
@@ -183,26 +184,26 @@ impl Backups {
     }
 
     pub(crate) fn archive_status(&self) -> MutexGuard<'_, Option<ArchiveStatus>> {
-        self.0.archive.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.archive.lock()
     }
 
     pub(crate) fn unrelated(&self) -> MutexGuard<'_, Vec<String>> {
-        self.0.unrelated.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.unrelated.lock()
     }
 
     pub(crate) fn last(&self) -> LastBackups {
-        self.0.last.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.last.lock().clone()
     }
 
     /// Changes the outcomes of the latest backups. Blocks until they are durable.
     pub(crate) fn record(&self, change: impl FnOnce(&mut LastBackups)) {
-        let disk = self.0.disk.lock().unwrap_or_else(PoisonError::into_inner);
+        let disk = self.0.disk.lock();
         let mut last = self.last();
         change(&mut last);
         if let Err(error) = last.write(&**disk) {
             tracing::warn!(%error, "cannot store the times of the last backups; a restart forgets them");
         }
-        *self.0.last.lock().unwrap_or_else(PoisonError::into_inner) = last;
+        *self.0.last.lock() = last;
     }
 
     fn report(&self, written: &Result<CompletedBackup, RegionBackupError>) {

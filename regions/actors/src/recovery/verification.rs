@@ -12,8 +12,9 @@ mod responder;
 
 use core::time::Duration;
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::sleep;
 use tombolo_causality::{RegionId, VersionVector};
@@ -225,7 +226,7 @@ struct VerificationHistory(Arc<Mutex<VecDeque<Verification>>>);
 
 impl VerificationHistory {
     fn record(&self, at_ms: u64, results: &[PeerVerification]) {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.0.lock();
         for verified in results.iter().rev().cloned() {
             kept.push_front(Verification { at_ms, verified });
         }
@@ -233,7 +234,7 @@ impl VerificationHistory {
     }
 
     fn newest_first(&self) -> Vec<Verification> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
+        self.0.lock().iter().cloned().collect()
     }
 }
 

@@ -5,8 +5,9 @@
 
 use core::time::Duration;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tombolo_causality::HybridTimestamp;
 use tombolo_protocol::decode_position;
 use tombolo_replication::retention::FeedAllowance;
@@ -70,17 +71,17 @@ impl FeedStatus {
     }
 
     pub(crate) fn allowance(&self) -> FeedAllowance {
-        self.state().allowance
+        self.state.lock().allowance
     }
 
     /// Lowers the allowance, because the disk is full while the journal takes `kept_bytes`.
     pub(crate) fn give_way(&self, now_ms: u64, kept_bytes: u64) {
-        self.state().allowance.give_way(now_ms, kept_bytes);
+        self.state.lock().allowance.give_way(now_ms, kept_bytes);
     }
 
     /// Records that the journal has the segments from `first` to `open`.
     pub(crate) fn record_segments(&self, now_ms: u64, first: u64, open: u64) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.open_at_ms.insert(open, now_ms);
         // The last released segment dates the start of the feed.
         state.open_at_ms = state.open_at_ms.split_off(&first.saturating_sub(1));
@@ -88,18 +89,18 @@ impl FeedStatus {
 
     /// Records that a state transfer is running. It ends all earlier positions.
     pub(crate) fn record_transfer(&self, now_ms: u64) {
-        self.state().transferred_at_ms = Some(now_ms);
+        self.state.lock().transferred_at_ms = Some(now_ms);
     }
 
     pub(crate) fn record_first_change(&self, stamp: HybridTimestamp) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.began_ms = state.began_ms.min(stamp.millis());
     }
 
     /// Returns the time since the end of `segment`, whose highest stamp is `stamp`.
     pub(crate) fn age_ms(&self, now_ms: u64, segment: u64, stamp: HybridTimestamp) -> u64 {
         // Stamps date only the segments of earlier runs: a change may arrive long after its stamp.
-        match self.state().open_at_ms.range(..=segment).next_back() {
+        match self.state.lock().open_at_ms.range(..=segment).next_back() {
             Some((_, open_at_ms)) => now_ms.saturating_sub(*open_at_ms),
             None => self.age_before_start_ms(now_ms, stamp.millis()),
         }
@@ -114,7 +115,7 @@ impl FeedStatus {
         let now_ms = monotonic_ms();
         let bytes = journal.retained_bytes();
         let released_age_ms = self.released_age_ms(now_ms, journal);
-        let state = self.state();
+        let state = self.state.lock();
         let journal_ms =
             released_age_ms.unwrap_or_else(|| self.age_before_start_ms(now_ms, state.began_ms));
         let transfer_ms = state.transferred_at_ms.map_or(u64::MAX, |at| now_ms.saturating_sub(at));
@@ -134,10 +135,5 @@ impl FeedStatus {
         // No feed starts at an unreadable head.
         let Ok(head) = decode_position(&first.head) else { return Some(0) };
         Some(self.age_ms(now_ms, first.number - 1, head.stamp_floor))
-    }
-
-    /// Ignores lock poisoning: every field is valid by itself.
-    fn state(&self) -> MutexGuard<'_, FeedState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

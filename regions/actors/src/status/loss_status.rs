@@ -4,9 +4,10 @@
 
 use core::sync::atomic::{AtomicU64, Ordering};
 use core::time::Duration;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tombolo_causality::{Dot, RegionId, ReplicaId};
 use tombolo_replication::{Loss, LossCause, LossRecord, LossRecords, UnrecordedLosses};
@@ -64,18 +65,19 @@ impl LossStatus {
     /// Reads what the last run has left.
     pub(crate) fn load(&self) -> Result<(), StorageError> {
         let read = unrecorded_losses::read(&*self.disk)?;
-        *lock(&self.stored) = Some(read.clone());
+        *self.stored.lock() = Some(read.clone());
         *self.unrecorded() = read;
         Ok(())
     }
 
     pub(crate) fn unrecorded(&self) -> MutexGuard<'_, UnrecordedLosses> {
-        lock(&self.unrecorded)
+        self.unrecorded.lock()
     }
 
     /// Brings the file up to date; durable at return.
     pub(crate) async fn store(self: &Arc<Self>) -> Result<(), StorageError> {
-        if self.stored.try_lock().is_ok_and(|stored| stored.as_ref() == Some(&*self.unrecorded())) {
+        if self.stored.try_lock().is_some_and(|stored| stored.as_ref() == Some(&*self.unrecorded()))
+        {
             return Ok(());
         }
         let status = Arc::clone(self);
@@ -84,7 +86,7 @@ impl LossStatus {
     }
 
     fn store_blocking(&self) -> Result<(), StorageError> {
-        let mut stored = lock(&self.stored);
+        let mut stored = self.stored.lock();
         let current = self.unrecorded().clone();
         *stored = None;
         unrecorded_losses::write(&*self.disk, &current)?;
@@ -147,8 +149,4 @@ impl LossStatus {
         }
         all
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

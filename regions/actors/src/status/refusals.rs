@@ -8,9 +8,10 @@
 //! and backups copy no such file.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use tombolo_causality::RegionId;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{RefusedWrites, with_causes};
@@ -44,7 +45,7 @@ impl Refusals {
     }
 
     pub(crate) fn contains(&self, member: RegionId) -> bool {
-        self.lock().refused.by.contains(&member)
+        self.state.lock().refused.by.contains(&member)
     }
 
     /// Records that `member` refuses this region's writes.
@@ -66,7 +67,7 @@ impl Refusals {
     }
 
     fn update(&self, change: impl FnOnce(&mut BTreeSet<RegionId>)) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let before = state.refused.clone();
         change(&mut state.refused.by);
         if state.refused == before && state.is_saved {
@@ -85,9 +86,5 @@ impl Refusals {
                 "cannot save the list of members that refuse this region's writes"
             );
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

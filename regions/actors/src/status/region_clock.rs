@@ -8,7 +8,9 @@
 //! leader instead would make such reads fail on a full disk.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 /// The clock by which a region stamps changes and judges deadlines.
 pub(crate) struct RegionClock {
@@ -31,7 +33,7 @@ impl RegionClock {
     /// Returns the time of a decision, and holds the time of views there until [`Self::release`].
     pub(crate) fn hold(&self) -> u64 {
         // Under the lock, no reader can get a later time before this one is listed.
-        let mut unpublished_ms = self.lock();
+        let mut unpublished_ms = self.unpublished_ms.lock();
         let now_ms = (self.read)();
         unpublished_ms.push_back(now_ms);
         now_ms
@@ -39,18 +41,14 @@ impl RegionClock {
 
     /// Records that views show the earliest decision that was held.
     pub(crate) fn release(&self) {
-        self.lock().pop_front();
+        self.unpublished_ms.lock().pop_front();
     }
 
     /// Returns a time before which every decision is in the views that are loaded after this call.
     pub(crate) fn view_ms(&self) -> u64 {
-        let unpublished_ms = self.lock();
+        let unpublished_ms = self.unpublished_ms.lock();
         let now_ms = (self.read)();
         unpublished_ms.front().map_or(now_ms, |held_ms| now_ms.min(*held_ms))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, VecDeque<u64>> {
-        self.unpublished_ms.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

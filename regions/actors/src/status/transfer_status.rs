@@ -1,8 +1,9 @@
 //! The transfer status tracks whether a state transfer is running, its progress, and which changes its items may reflect.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, mpsc};
 use tombolo_replication::state_transfer::coordinator::TransferEvent;
 use tombolo_replication::state_transfer::{CausalBound, TransferProgress};
@@ -160,6 +161,6 @@ impl TransferStatus {
     }
 
     pub(crate) fn locked(&self) -> MutexGuard<'_, TransferKnowledge> {
-        self.knowledge.lock().unwrap_or_else(PoisonError::into_inner)
+        self.knowledge.lock()
     }
 }

@@ -6,15 +6,15 @@
 use std::hash::{BuildHasher as _, RandomState};
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::path::Path;
-use std::sync::{Mutex, mpsc};
+use std::sync::mpsc;
 use std::time::{Duration, Instant};
 use std::{fmt, io, thread};
 
+use parking_lot::Mutex;
 use tombolo_settings::{ConnectOptions, DatabaseHost};
 use tombolo_storage::database::DatabaseError::{Refused, Unavailable};
 
 use super::DialError;
-use crate::connection::lock;
 use crate::socket::SocketAddress;
 
 /// The number of avoided addresses that are remembered.
@@ -71,11 +71,11 @@ impl Addresses {
     }
 
     pub(super) fn is_current(&self, endpoint: &Endpoint) -> bool {
-        lock(&self.preference).current.as_ref() == Some(endpoint)
+        self.preference.lock().current.as_ref() == Some(endpoint)
     }
 
     pub(super) fn avoid(&self, endpoint: &Endpoint) {
-        let mut preference = lock(&self.preference);
+        let mut preference = self.preference.lock();
         if preference.current.as_ref() != Some(endpoint) || preference.avoided.contains(endpoint) {
             return;
         }
@@ -93,7 +93,7 @@ impl Addresses {
         &self,
         mut open: impl FnMut(&Endpoint) -> Result<T, DialError>,
     ) -> Result<T, DialError> {
-        let Preference { current, avoided, .. } = lock(&self.preference).clone();
+        let Preference { current, avoided, .. } = self.preference.lock().clone();
         let mut hosts: Vec<_> = self.hosts.iter().collect();
         hosts.sort_by_key(|host| current.as_ref().is_none_or(|current| current.host != **host));
         let mut has_alternative = hosts.len() > 1;
@@ -112,7 +112,7 @@ impl Addresses {
             for endpoint in endpoints {
                 match open(&endpoint) {
                     Ok(opened) => {
-                        let mut preference = lock(&self.preference);
+                        let mut preference = self.preference.lock();
                         preference.avoided.retain(|other| *other != endpoint);
                         if preference.current.as_ref() != Some(&endpoint) {
                             preference.current_since = Some(Instant::now());
@@ -147,7 +147,7 @@ impl Addresses {
             }
             (addresses, _) => addresses?,
         };
-        let current_since = lock(&self.preference).current_since;
+        let current_since = self.preference.lock().current_since;
         if let Some(current) = current
             && !addresses.contains(current)
             && current_since.is_some_and(|since| since.elapsed() < ADDRESS_LIFETIME)

@@ -14,15 +14,14 @@
 //! A pooler could pass if it returns each client's previous session whenever that is free. So could one that changes
 //! its mode later, because only new connections are checked.
 
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tombolo_storage::database::DatabaseError::Refused;
 
 use super::addresses::Endpoint;
 use super::login::TextRow;
 use super::{DialError, Login};
-use crate::connection::lock;
 
 const PROCESS: &str = "SELECT pg_catalog.pg_backend_pid()";
 /// Two servers behind one proxy may use the same process id.
@@ -58,7 +57,7 @@ impl PoolerCheck {
         connect: impl Fn() -> Result<Login, DialError>,
     ) -> Result<Login, DialError> {
         let mut login = connect()?;
-        let passed = lock(&self.passed).clone().filter(|(proxy, _)| proxy == endpoint);
+        let passed = self.passed.lock().clone().filter(|(proxy, _)| proxy == endpoint);
         let verdict_age = passed.map(|(_, time)| time.elapsed());
         let process = if verdict_age.is_some() {
             // A full pooler in session mode accepts the login, and holds the first statement back.
@@ -73,9 +72,9 @@ impl PoolerCheck {
             return Ok(login);
         }
         match shares_sessions(&mut login, connect) {
-            Ok(false) => *lock(&self.passed) = Some((endpoint.clone(), Instant::now())),
+            Ok(false) => *self.passed.lock() = Some((endpoint.clone(), Instant::now())),
             Ok(true) => {
-                lock(&self.passed).take_if(|(proxy, _)| proxy == endpoint);
+                self.passed.lock().take_if(|(proxy, _)| proxy == endpoint);
                 let cause = "this is a connection pooler in transaction or statement mode, such as PgBouncer; \
                     connect to the database directly, or use pool_mode = session";
                 return Err(Refused(cause.into()).into());

@@ -3,8 +3,9 @@
 //! None of them is durable. A sweep over the tables finds after a restart what they held.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tombolo_actors::CommitListener;
@@ -60,10 +61,6 @@ pub(crate) struct CounterWaiter<'a> {
     wanted: i128,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl CommitListener for EscrowStatus {
     /// Marks the counters that a commit has changed. A commit without any takes no lock.
     fn committed(&self, group: &CommitGroup) {
@@ -77,7 +74,7 @@ impl CommitListener for EscrowStatus {
 impl EscrowStatus {
     /// Asks the balancer to look at `items`.
     pub(crate) fn mark_changed(&self, items: impl IntoIterator<Item = ItemKey>) {
-        let mut changed = lock(&self.changed);
+        let mut changed = self.changed.lock();
         for item in items {
             if changed.items.len() < CHANGED_COUNTERS_MAX {
                 changed.items.insert(item);
@@ -89,12 +86,12 @@ impl EscrowStatus {
 
     /// Takes the marked counters. The flag is true if some are missing.
     pub(crate) fn take_changed(&self) -> (BTreeSet<ItemKey>, bool) {
-        let ChangedCounters { items, has_overflowed } = core::mem::take(&mut *lock(&self.changed));
+        let ChangedCounters { items, has_overflowed } = core::mem::take(&mut *self.changed.lock());
         (items, has_overflowed)
     }
 
     pub(crate) fn wait_for(&self, item: ItemKey) -> CounterWaiter<'_> {
-        let mut waiting = lock(&self.waiting);
+        let mut waiting = self.waiting.lock();
         let queue = waiting.entry(item.clone()).or_insert_with(|| CounterQueue {
             calls: 0,
             wanted: 0,
@@ -107,12 +104,12 @@ impl EscrowStatus {
 
     /// Returns the amount that calls want of `item`, if any waits for it.
     pub(crate) fn wanted(&self, item: &ItemKey) -> Option<i128> {
-        lock(&self.waiting).get(item).map(|queue| queue.wanted)
+        self.waiting.lock().get(item).map(|queue| queue.wanted)
     }
 
     /// Records by how much `item` is below its floor. Returns true if a deficit is new.
     pub(crate) fn record_deficit(&self, item: &ItemKey, amount: u64) -> bool {
-        let mut deficits = lock(&self.deficits);
+        let mut deficits = self.deficits.lock();
         if amount == 0 {
             deficits.remove(item);
             return false;
@@ -122,13 +119,13 @@ impl EscrowStatus {
     }
 
     pub(crate) fn deficits(&self) -> MutexGuard<'_, BTreeMap<ItemKey, u64>> {
-        lock(&self.deficits)
+        self.deficits.lock()
     }
 }
 
 impl CounterWaiter<'_> {
     fn with_queue<T>(&self, apply: impl FnOnce(&mut CounterQueue) -> T) -> Option<T> {
-        lock(&self.status.waiting).get_mut(&self.item).map(apply)
+        self.status.waiting.lock().get_mut(&self.item).map(apply)
     }
 
     /// Sets the amount that this call wants.
@@ -149,7 +146,7 @@ impl CounterWaiter<'_> {
 
 impl Drop for CounterWaiter<'_> {
     fn drop(&mut self) {
-        let mut waiting = lock(&self.status.waiting);
+        let mut waiting = self.status.waiting.lock();
         let Some(queue) = waiting.get_mut(&self.item) else { return };
         (queue.calls, queue.wanted) = (queue.calls - 1, queue.wanted - self.wanted);
         if queue.calls == 0 {

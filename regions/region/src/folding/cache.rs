@@ -2,8 +2,9 @@
 //!
 //! A slot exists before its result. The reader that fills it holds its lock, and the others wait for that.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tombolo_memory::ByteLru;
 
 use super::{FoldId, Folded};
@@ -26,7 +27,7 @@ impl FoldCache {
     }
 
     pub(super) fn resize(&self, share_bytes: usize) {
-        let mut slots = self.slots();
+        let mut slots = self.0.lock();
         slots.set_bytes_max(share_bytes.min(FOLD_CACHE_BYTES_MAX));
         slots.evict();
     }
@@ -34,7 +35,7 @@ impl FoldCache {
     /// Returns the slot of `id`, which is empty if it is new.
     pub(super) fn slot(&self, id: &FoldId) -> Slot {
         let empty_bytes = SLOT_BYTES + size_of_val(id.writes.as_slice());
-        let mut slots = self.slots();
+        let mut slots = self.0.lock();
         let slot = Arc::clone(slots.get_or_default(id, empty_bytes));
         slots.evict();
         slot
@@ -46,13 +47,9 @@ impl FoldCache {
             Ok(value) => value.as_ref().map_or(0, |value| value.as_str().len()),
             Err(error) => error.0.len(),
         };
-        let mut slots = self.slots();
+        let mut slots = self.0.lock();
         slots.update_size(id, |bytes| bytes + result_bytes);
         slots.evict();
-    }
-
-    fn slots(&self) -> MutexGuard<'_, ByteLru<FoldId, Slot>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

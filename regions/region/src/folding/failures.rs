@@ -3,8 +3,8 @@
 //! An entry stands while its item has the same writes and the same function. Nothing is kept over a restart.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use tombolo_replication::{FunctionName, ItemKey, Key, TableName};
 use tombolo_resolvers::FoldError;
 
@@ -35,7 +35,7 @@ pub(crate) struct Failures(Mutex<BTreeMap<ItemKey, (FoldId, ResolverFailure)>>);
 
 impl Failures {
     pub(super) fn note(&self, fold: &Fold, id: FoldId, error: &FoldError) {
-        let mut listed = self.lock();
+        let mut listed = self.0.lock();
         let has_room = listed.len() < FAILING_ITEMS_MAX;
         match listed.get_mut(&fold.item) {
             Some((known, failure)) if *known == id => failure.count += 1,
@@ -60,19 +60,15 @@ impl Failures {
         needed: impl Fn(&ItemKey) -> Result<Option<Fold>, E>,
     ) -> Vec<ResolverFailure> {
         // Readers must not wait for the disk, so the items are read without the lock.
-        let mut entries = self.lock().clone();
+        let mut entries = self.0.lock().clone();
         entries.retain(|item, (id, _)| {
             // An unreadable item has not been resolved.
             let stands = needed(item).map_or(true, |now| now.is_some_and(|now| now.id() == *id));
             if !stands {
-                self.lock().retain(|other, (known, _)| other != item || known != id);
+                self.0.lock().retain(|other, (known, _)| other != item || known != id);
             }
             stands
         });
         entries.into_values().map(|(_, failure)| failure).collect()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<ItemKey, (FoldId, ResolverFailure)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -4,10 +4,11 @@
 //! costs less than the fresh runtime that each call gets. A simulated region makes the call in the waiting task.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::thread;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, oneshot};
 use tombolo_actors::{SubmitError, host};
 use tombolo_memory::Meter;
@@ -90,7 +91,7 @@ impl FunctionPool {
     }
 
     fn enter(&self, lane: FunctionQueue) -> Result<Arc<Semaphore>, SubmitError> {
-        let mut lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut lanes = self.lanes.lock();
         if let Some(turns) = lanes.get(&lane).and_then(Weak::upgrade) {
             let has_room = Arc::strong_count(&turns) <= LANE_CALLS_MAX;
             return if has_room { Ok(turns) } else { Err(SubmitError::Overloaded) };

@@ -7,9 +7,10 @@ mod table;
 
 use core::time::Duration;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::{Instant, timeout_at};
 use tombolo_actors::host::{Task, watch};
 use tombolo_actors::{CommitContext, CommitListener, LimitedTable};
@@ -54,7 +55,7 @@ impl Default for RedisUsage {
 
 impl RedisUsage {
     pub(crate) fn lock(&self) -> MutexGuard<'_, UsageByTable> {
-        self.tables.lock().unwrap_or_else(PoisonError::into_inner)
+        self.tables.lock()
     }
 
     /// Waits until `enter` succeeds, or the time is up. Returns true if it had to wait.

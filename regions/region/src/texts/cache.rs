@@ -1,7 +1,8 @@
 //! The cache keeps the documents that were used last, and lets one caller at a time use each.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::OwnedMutexGuard;
 use tombolo_actors::host::blocking;
 use tombolo_memory::ByteLru;
@@ -65,7 +66,7 @@ impl TextCache {
     }
 
     fn slots(&self) -> MutexGuard<'_, ByteLru<ItemKey, Slot>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

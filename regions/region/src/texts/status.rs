@@ -3,8 +3,9 @@
 //! These notes are not durable. A sweep over the tables finds after a restart what they held.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tombolo_actors::CommitListener;
 use tombolo_datatypes::DataType;
@@ -60,7 +61,7 @@ impl TextStatus {
     }
 
     fn notes(&self) -> MutexGuard<'_, Notes> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -2,8 +2,9 @@
 
 use std::fmt;
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tombolo_storage::disk::{Disk, DiskFile};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +39,7 @@ impl WatchedDisk {
         &self,
         hook: impl Fn(&str, Call) -> io::Result<()> + Send + Sync + 'static,
     ) {
-        *self.hook.lock().unwrap() = Arc::new(hook);
+        *self.hook.lock() = Arc::new(hook);
     }
 
     fn file(&self, name: &str, file: Arc<dyn DiskFile>) -> Arc<dyn DiskFile> {
@@ -49,7 +50,7 @@ impl WatchedDisk {
 impl WatchedFile {
     fn run_hook(&self, call: Call) -> io::Result<()> {
         // Release the lock first: the hook may block or panic.
-        let hook = Arc::clone(&self.hook.lock().unwrap());
+        let hook = Arc::clone(&self.hook.lock());
         hook(&self.name, call)
     }
 }

@@ -8,8 +8,9 @@ mod turns;
 mod waiting;
 
 use std::io;
-use std::sync::{Arc, Mutex, mpsc};
+use std::sync::{Arc, mpsc};
 
+use parking_lot::Mutex;
 use tempfile::TempDir;
 use tokio::task::yield_now;
 use tombolo_causality::RegionId;
@@ -174,7 +175,7 @@ async fn a_busy_leader_still_receives_background_results() {
     running.disk.set_hook(move |name, call| {
         if (name, call) == (FIRST_SEGMENT, Call::Sync) {
             // Dropping the sender releases all syncs.
-            permits.lock().unwrap().recv().ok();
+            permits.lock().recv().ok();
         }
         Ok(())
     });

@@ -1,9 +1,10 @@
 //! Batches that arrive during a disk sync share the next one.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, mpsc};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::net::TcpSocket;
 use tokio::task::yield_now;
 use tokio::time::timeout;
@@ -63,7 +64,7 @@ async fn batches_arriving_during_a_sync_share_the_next_one() {
         if (name, call) == (FIRST_SEGMENT, Call::Sync) {
             counted.fetch_add(1, Ordering::SeqCst);
             // Block until the test drops the sender.
-            permits.lock().unwrap().recv().ok();
+            permits.lock().recv().ok();
         }
         Ok(())
     });

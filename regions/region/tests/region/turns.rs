@@ -1,10 +1,11 @@
 //! Large writes take turns and wait for the state file, and small ones pass them.
 
 use std::pin::pin;
-use std::sync::{Mutex, mpsc};
+use std::sync::mpsc;
 
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use tombolo_causality::Session;
 use tombolo_datatypes::{JsonText, Operation};
 use tombolo_region::{Client, ClientContext, ConfirmationScope};
@@ -36,7 +37,7 @@ pub(crate) fn hold_syncs(
     running.disk.set_hook(move |name, call| {
         if (name, call) == (file, Call::Sync) {
             report.send(()).ok();
-            permits.lock().unwrap().recv().ok();
+            permits.lock().recv().ok();
         }
         Ok(())
     });

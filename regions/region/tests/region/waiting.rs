@@ -1,8 +1,9 @@
 //! A write waits for its large items and for room, and other writes pass it.
 
-use std::sync::{Mutex, mpsc};
+use std::sync::mpsc;
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use tokio::task::{spawn_local, yield_now};
 use tombolo_causality::Session;
 use tombolo_region::{Client, ClientContext, SubmitError};
@@ -59,7 +60,7 @@ async fn writers_of_a_large_item_share_one_load_and_others_pass_them() {
     running.disk.set_hook(move |name, call| {
         let thread = std::fs::read_to_string("/proc/thread-self/comm")?;
         if (name, call, thread.trim()) == (STATE, Call::Read, "blocking") {
-            permits.lock().unwrap().recv().ok();
+            permits.lock().recv().ok();
         }
         Ok(())
     });

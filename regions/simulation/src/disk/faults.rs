@@ -1,6 +1,8 @@
 //! The disk tracks its enabled faults here.
 
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Condvar, Mutex};
 
 /// A fault of the simulated disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,29 +105,25 @@ impl DiskGate {
     /// Blocks until a sync reaches the gate.
     pub fn wait_until_reached(&self) {
         let (_, changed) = &*self.shared;
-        let mut state = self.lock();
+        let mut state = self.shared.0.lock();
         while !state.reached {
-            state = changed.wait(state).unwrap_or_else(PoisonError::into_inner);
+            changed.wait(&mut state);
         }
     }
 
     /// Releases waiting and future syncs.
     pub fn open(&self) {
-        self.lock().open = true;
+        self.shared.0.lock().open = true;
         self.shared.1.notify_all();
     }
 
     pub(super) fn pass(&self) {
         let (_, changed) = &*self.shared;
-        let mut state = self.lock();
+        let mut state = self.shared.0.lock();
         state.reached = true;
         changed.notify_all();
         while !state.open {
-            state = changed.wait(state).unwrap_or_else(PoisonError::into_inner);
+            changed.wait(&mut state);
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, GateState> {
-        self.shared.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -13,9 +13,10 @@ mod pool;
 use core::fmt;
 use core::ops::RangeInclusive;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use tombolo_datatypes::ItemState;
 use tombolo_memory::MemoryBudget;
 use tombolo_protocol::StoredHead;
@@ -176,7 +177,7 @@ impl CollectionCache {
             if entries.begin_load(read.key, *bytes.end()) {
                 break;
             }
-            entries = self.load_ended.wait(entries).unwrap_or_else(PoisonError::into_inner);
+            self.load_ended.wait(&mut entries);
         }
         drop(entries);
         let _load = LoadGuard { cache: self, key: read.key };
@@ -260,7 +261,7 @@ impl CollectionCache {
     }
 
     fn lock(&self) -> MutexGuard<'_, CacheEntries> {
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
+        self.entries.lock()
     }
 }
 

@@ -17,9 +17,10 @@ mod candidate;
 mod watch;
 
 use core::time::Duration;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use tombolo_causality::Incarnation;
 
 pub use self::candidate::Candidate;
@@ -224,7 +225,7 @@ impl Lease {
 
     /// Blocks until the next renewal, which shows that the database is back, or until `timeout`.
     pub fn await_renewal(&self, timeout: Duration) {
-        drop(self.renewed.wait_timeout(self.status(), timeout));
+        self.renewed.wait_for(&mut self.status(), timeout);
     }
 
     /// Ends the lease, unless it has ended before.
@@ -335,7 +336,7 @@ impl Lease {
     }
 
     fn status(&self) -> MutexGuard<'_, LeaseStatus> {
-        self.status.lock().unwrap_or_else(PoisonError::into_inner)
+        self.status.lock()
     }
 }
 

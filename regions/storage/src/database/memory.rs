@@ -2,7 +2,9 @@
 
 use core::ops::Bound;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{
     Area, Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, Page, Selection,
@@ -46,16 +48,12 @@ impl MemoryDatabase {
     /// Replaces everything by the content of `copy`, and ends all pins.
     pub fn restore(&self, copy: &Self) {
         let content = copy.lock().clone();
-        let mut server = self.server();
+        let mut server = self.server.lock();
         (*server, *self.lock()) = (Arc::default(), content);
     }
 
-    fn server(&self) -> MutexGuard<'_, Arc<()>> {
-        self.server.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn lock(&self) -> MutexGuard<'_, DatabaseContent> {
-        self.content.lock().unwrap_or_else(PoisonError::into_inner)
+        self.content.lock()
     }
 }
 
@@ -188,6 +186,9 @@ impl Database for MemoryDatabase {
     }
 
     fn pin(&self) -> Result<Box<dyn DatabaseReader>, DatabaseError> {
-        Ok(Box::new(PinnedRevision { server: Arc::downgrade(&self.server()), copy: self.copy() }))
+        Ok(Box::new(PinnedRevision {
+            server: Arc::downgrade(&self.server.lock()),
+            copy: self.copy(),
+        }))
     }
 }

@@ -9,7 +9,9 @@ use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::{AtPath as _, Disk, DiskFile, DiskOpenError, LOCK_NAME};
 
@@ -47,7 +49,7 @@ impl CopyOnWriteDisk {
     }
 
     fn file(&self, name: &str) -> io::Result<Arc<PagedFile>> {
-        let mut files = lock(&self.files);
+        let mut files = self.files.lock();
         if let Some(known) = files.get(name) {
             return known.clone().ok_or(io::ErrorKind::NotFound.into());
         }
@@ -76,7 +78,7 @@ impl Disk for CopyOnWriteDisk {
             return Err(io::ErrorKind::AlreadyExists.into());
         }
         let file = Arc::<PagedFile>::default();
-        lock(&self.files).insert(name.to_owned(), Some(Arc::clone(&file)));
+        self.files.lock().insert(name.to_owned(), Some(Arc::clone(&file)));
         Ok(file)
     }
 
@@ -101,7 +103,7 @@ impl Disk for CopyOnWriteDisk {
                 names.extend(name.filter(|name| !name.starts_with('.') && entry.path().is_file()));
             }
         }
-        for (name, file) in &*lock(&self.files) {
+        for (name, file) in &*self.files.lock() {
             match (name.rsplit_once('/').unwrap_or(("", name)), file) {
                 ((parent, _), _) if parent != folder => continue,
                 ((_, name), Some(_)) => names.insert(name.to_owned()),
@@ -113,13 +115,13 @@ impl Disk for CopyOnWriteDisk {
 
     fn remove(&self, name: &str) -> io::Result<()> {
         self.file(name)?;
-        lock(&self.files).insert(name.to_owned(), None);
+        self.files.lock().insert(name.to_owned(), None);
         Ok(())
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         let file = self.file(from)?;
-        lock(&self.files).extend([(from.to_owned(), None), (to.to_owned(), Some(file))]);
+        self.files.lock().extend([(from.to_owned(), None), (to.to_owned(), Some(file))]);
         Ok(())
     }
 
@@ -160,7 +162,7 @@ impl Pages {
 
 impl DiskFile for PagedFile {
     fn read_exact_at(&self, mut bytes: &mut [u8], offset: u64) -> io::Result<()> {
-        let pages = lock(&self.0);
+        let pages = self.0.lock();
         let end = offset.saturating_add(bytes.len() as u64);
         if end > pages.len_bytes {
             return Err(io::ErrorKind::UnexpectedEof.into());
@@ -171,7 +173,7 @@ impl DiskFile for PagedFile {
     }
 
     fn write_all_at(&self, mut bytes: &[u8], offset: u64) -> io::Result<()> {
-        let mut pages = lock(&self.0);
+        let mut pages = self.0.lock();
         let end = offset.saturating_add(bytes.len() as u64);
         for (start, part) in parts(offset..end) {
             let mut page = pages.read(start)?;
@@ -187,7 +189,7 @@ impl DiskFile for PagedFile {
     }
 
     fn set_len(&self, len_bytes: u64) -> io::Result<()> {
-        let mut pages = lock(&self.0);
+        let mut pages = self.0.lock();
         (pages.len_bytes, pages.original_bytes) = (len_bytes, pages.original_bytes.min(len_bytes));
         for (start, page) in &mut pages.changed {
             page[within_page(*start, len_bytes)..].fill(0);
@@ -196,7 +198,7 @@ impl DiskFile for PagedFile {
     }
 
     fn len_bytes(&self) -> io::Result<u64> {
-        Ok(lock(&self.0).len_bytes)
+        Ok(self.0.lock().len_bytes)
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -213,10 +215,6 @@ fn parts(Range { start, end }: Range<u64>) -> impl Iterator<Item = (u64, Range<u
 /// Returns the index in the page at `page` that is nearest to the file's `offset`.
 fn within_page(page: u64, offset: u64) -> usize {
     usize::try_from(offset.saturating_sub(page)).map_or(PAGE_BYTES, |it| it.min(PAGE_BYTES))
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -11,7 +11,8 @@ use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::real::RealFile;
 use super::{AtPath as _, DiskFile};
@@ -51,7 +52,7 @@ impl LogFile {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<DirectWriter>> {
-        self.direct.lock().unwrap_or_else(PoisonError::into_inner)
+        self.direct.lock()
     }
 }
 

@@ -11,9 +11,10 @@ use std::{
     io,
     os::unix::fs::{FileExt, MetadataExt as _},
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
 };
 
+use parking_lot::Mutex;
 use thiserror::Error;
 
 use super::log_file::LogFile;
@@ -107,7 +108,7 @@ impl RealDisk {
 
     /// Returns the cached handle of a directory, opening it on first use.
     fn folder(&self, name: &str) -> io::Result<Arc<File>> {
-        let mut folders = self.folders.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut folders = self.folders.lock();
         if let Some(folder) = folders.get(name) {
             return Ok(Arc::clone(folder));
         }

@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tombolo_causality::CollectFew as _;
 
 use super::{Disk, DiskFile};
@@ -74,7 +75,7 @@ impl RecordDisk {
     }
 
     pub(crate) fn revision(&self) -> u64 {
-        lock(&self.0.stored).revision
+        self.0.stored.lock().revision
     }
 
     fn load(
@@ -82,7 +83,7 @@ impl RecordDisk {
         reader: &dyn DatabaseReader,
         ranges: &[ByteRange],
     ) -> Result<bool, DatabaseError> {
-        let mut stored = lock(&self.0.stored);
+        let mut stored = self.0.stored.lock();
         let revision = pages::revision(reader, Area::Records)?;
         if revision == stored.revision {
             return Ok(false);
@@ -97,18 +98,21 @@ impl RecordDisk {
         }
         let shared =
             files.iter().map(|(name, bytes)| (name.clone(), Arc::new(Arc::clone(bytes).into())));
-        *lock(&self.0.files) = shared.collect_few();
+        *self.0.files.lock() = shared.collect_few();
         *stored = Stored { revision, files };
         Ok(true)
     }
 
     fn sync(&self) -> io::Result<()> {
         let lease = self.0.lease.as_ref().ok_or(io::ErrorKind::ReadOnlyFilesystem)?;
-        let mut stored = lock(&self.0.stored);
+        let mut stored = self.0.stored.lock();
         let mut writes = WriteSet::default();
-        let files: BTreeMap<_, _> = lock(&self.0.files)
+        let files: BTreeMap<_, _> = self
+            .0
+            .files
+            .lock()
             .iter()
-            .map(|(name, file)| (name.clone(), Arc::clone(&lock(file))))
+            .map(|(name, file)| (name.clone(), Arc::clone(&file.lock())))
             .collect_few();
         for (name, before) in &stored.files {
             let kept = files.get(name).map_or(0, |bytes| chunks(bytes).count());
@@ -140,17 +144,13 @@ fn key(name: &str, number: usize) -> Vec<u8> {
     [name.as_bytes(), &[0], &(number as u64).to_be_bytes()].concat()
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Disk for RecordDisk {
     fn create_folder(&self, _: &str) -> io::Result<()> {
         Ok(())
     }
 
     fn create(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
-        let mut files = lock(&self.0.files);
+        let mut files = self.0.files.lock();
         if files.contains_key(name) {
             return Err(io::ErrorKind::AlreadyExists.into());
         }
@@ -159,26 +159,26 @@ impl Disk for RecordDisk {
     }
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
-        let content = lock(&self.0.files).get(name).cloned().ok_or(io::ErrorKind::NotFound)?;
+        let content = self.0.files.lock().get(name).cloned().ok_or(io::ErrorKind::NotFound)?;
         Ok(Arc::new(RecordFile { disk: self.clone(), content }))
     }
 
     fn exists(&self, name: &str) -> io::Result<bool> {
-        Ok(lock(&self.0.files).contains_key(name))
+        Ok(self.0.files.lock().contains_key(name))
     }
 
     fn list(&self, folder: &str) -> io::Result<Vec<String>> {
-        let files = lock(&self.0.files);
+        let files = self.0.files.lock();
         let paths = files.keys().map(|path| path.split_once('/').unwrap_or(("", path)));
         Ok(paths.filter(|path| path.0 == folder).map(|(_, name)| name.to_owned()).collect())
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        lock(&self.0.files).remove(name).map(drop).ok_or(io::ErrorKind::NotFound.into())
+        self.0.files.lock().remove(name).map(drop).ok_or(io::ErrorKind::NotFound.into())
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        let mut files = lock(&self.0.files);
+        let mut files = self.0.files.lock();
         let content = files.remove(from).ok_or(io::ErrorKind::NotFound)?;
         files.insert(to.to_owned(), content);
         Ok(())
@@ -195,7 +195,7 @@ impl Disk for RecordDisk {
 
 impl DiskFile for RecordFile {
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
-        let content = lock(&self.content);
+        let content = self.content.lock();
         let start = usize::try_from(offset).map_err(io::Error::other)?;
         let found = content.get(start..start + bytes.len()).ok_or(io::ErrorKind::UnexpectedEof)?;
         bytes.copy_from_slice(found);
@@ -203,7 +203,7 @@ impl DiskFile for RecordFile {
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        let mut content = lock(&self.content);
+        let mut content = self.content.lock();
         let start = usize::try_from(offset).map_err(io::Error::other)?;
         let content = Arc::make_mut(&mut content);
         let end = start + bytes.len();
@@ -214,12 +214,12 @@ impl DiskFile for RecordFile {
 
     fn set_len(&self, len_bytes: u64) -> io::Result<()> {
         let len_bytes = usize::try_from(len_bytes).map_err(io::Error::other)?;
-        Arc::make_mut(&mut lock(&self.content)).resize(len_bytes, 0);
+        Arc::make_mut(&mut self.content.lock()).resize(len_bytes, 0);
         Ok(())
     }
 
     fn len_bytes(&self) -> io::Result<u64> {
-        Ok(lock(&self.content).len() as u64)
+        Ok(self.content.lock().len() as u64)
     }
 
     fn sync_data(&self) -> io::Result<()> {

@@ -16,7 +16,9 @@
 use core::sync::atomic::{AtomicUsize, Ordering};
 use core::time::Duration;
 use std::io;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Condvar, Mutex};
 
 use crate::disk::{Disk, DiskFile};
 use crate::{Exhausted, ReadAlarm};
@@ -62,18 +64,18 @@ impl DiskSpace {
 
     /// Makes writers wait on a full disk. Until this call they fail.
     pub fn enable_waiting(&self) {
-        *self.lock() = true;
+        *self.waits.lock() = true;
     }
 
     /// Makes current and future writers fail instead of waiting.
     pub fn disable_waiting(&self) {
-        *self.lock() = false;
+        *self.waits.lock() = false;
         self.changed.notify_all();
     }
 
     /// Returns true if writers wait on a full disk.
     pub fn waits(&self) -> bool {
-        *self.lock()
+        *self.waits.lock()
     }
 
     /// Reports a resource as exhausted until the returned guard is dropped.
@@ -101,17 +103,13 @@ impl DiskSpace {
                     None => return Err(error),
                 },
             };
-            let waits = self.lock();
+            let mut waits = self.waits.lock();
             if !*waits {
                 return Err(error);
             }
             shortage.get_or_insert_with(|| self.shortage(resource));
-            drop(self.changed.wait_timeout(waits, SPACE_RETRY_INTERVAL));
+            self.changed.wait_for(&mut waits, SPACE_RETRY_INTERVAL);
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, bool> {
-        self.waits.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

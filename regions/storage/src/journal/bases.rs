@@ -3,8 +3,9 @@
 //! A frame states its base vector, or names an earlier frame of its segment that does. So a read may begin at any
 //! frame. Neither a release nor a torn tail can take a base from a frame that remains.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tombolo_protocol::{BaseVector, FrameBase, RelativeFrame};
 
 use super::{JournalPosition, PAYLOAD_BYTES_MAX, ReadError, StoredFrame};
@@ -49,22 +50,17 @@ impl Bases {
         position: JournalPosition,
         load: impl FnOnce() -> Result<BaseVector, ReadError>,
     ) -> Result<Arc<BaseVector>, ReadError> {
-        let mut cached = self.lock();
+        let mut cached = self.cached.lock();
         if let Some(index) = cached.iter().position(|(stated_at, _)| *stated_at == position) {
             cached[..=index].rotate_right(1);
             return Ok(Arc::clone(&cached[0].1));
         }
         drop(cached);
         let base = Arc::new(load()?);
-        let mut cached = self.lock();
+        let mut cached = self.cached.lock();
         cached.insert(0, (position, Arc::clone(&base)));
         cached.truncate(CACHED_BASES_MAX);
         Ok(base)
-    }
-
-    /// Ignores lock poisoning: every entry is valid by itself.
-    fn lock(&self) -> MutexGuard<'_, Vec<(JournalPosition, Arc<BaseVector>)>> {
-        self.cached.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -4,7 +4,9 @@
 //! ([`Disk::open_log`](crate::disk::Disk::open_log)), so these reads would otherwise go to the disk.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::{JournalPosition, StoredFrame};
 
@@ -35,7 +37,7 @@ impl FrameCache {
             return;
         }
         let frame = Arc::new(StoredFrame { position, next, payload: pieces.concat() });
-        let mut cached = self.lock();
+        let mut cached = self.cached.lock();
         cached.frames.push_back(frame);
         cached.bytes += bytes;
         while cached.bytes > self.bytes_max
@@ -46,16 +48,12 @@ impl FrameCache {
     }
 
     pub(super) fn at(&self, position: JournalPosition) -> Option<StoredFrame> {
-        let cached = self.lock();
+        let cached = self.cached.lock();
         let index = cached.frames.partition_point(|frame| frame.position < position);
         let frame = cached.frames.get(index).filter(|frame| frame.position == position).cloned();
         drop(cached);
         // Copy the payload outside the lock.
         frame.map(Arc::unwrap_or_clone)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, CachedFrames> {
-        self.cached.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -2,10 +2,9 @@
 //!
 //! Reads through one clone are serialized: give each thread its own.
 
-use std::{
-    io,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{io, sync::Arc};
+
+use parking_lot::Mutex;
 
 use super::bases::Bases;
 use super::cache::FrameCache;
@@ -49,7 +48,7 @@ pub struct JournalReader {
 impl Clone for JournalReader {
     fn clone(&self) -> Self {
         let reader =
-            Self::new(self.source().reopen(), Arc::clone(&self.view), Arc::clone(&self.cache));
+            Self::new(self.source.lock().reopen(), Arc::clone(&self.view), Arc::clone(&self.cache));
         Self { bases: self.bases.clone(), ..reader }
     }
 }
@@ -114,7 +113,7 @@ impl JournalReader {
         if let Some(frame) = self.cache.at(location.position) {
             return Ok(Some(frame));
         }
-        match self.source().read(location) {
+        match self.source.lock().read(location) {
             Ok(Some(frame)) => Ok(Some(frame)),
             Ok(None) => Err(self
                 .released_or(location.position, |position| ReadError::FrameDamaged { position })),
@@ -128,10 +127,6 @@ impl JournalReader {
     /// Iterates from `position` until it reaches the current durable end or an error.
     pub fn frames(&self, position: JournalPosition) -> StoredFrames<'_> {
         StoredFrames { reader: self, next: Some(position) }
-    }
-
-    fn source(&self) -> MutexGuard<'_, Box<dyn FrameSource>> {
-        self.source.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Attributes a failed read to a concurrent release if the segment is gone.

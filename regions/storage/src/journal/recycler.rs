@@ -22,10 +22,12 @@ use std::{
     collections::VecDeque,
     io,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
 };
+
+use parking_lot::Mutex;
 
 use super::{
     AppendError,
@@ -71,7 +73,7 @@ impl Recycler {
 
 impl Recycling for SegmentPool {
     fn has_work(&self) -> bool {
-        let queue = lock(&self.queue);
+        let queue = self.queue.lock();
         queue.ready.is_none() || !queue.released.is_empty()
     }
 
@@ -136,7 +138,7 @@ impl SegmentPool {
     /// [started](Self::mark_started).
     pub(super) fn next(&self) -> Result<PreparedSegment, AppendError> {
         loop {
-            if let Some(ready) = lock(&self.queue).ready.clone() {
+            if let Some(ready) = self.queue.lock().ready.clone() {
                 return Ok(ready);
             }
             self.step()?;
@@ -145,24 +147,24 @@ impl SegmentPool {
 
     /// Records that a segment has durably started, so that its successor may be prepared.
     pub(super) fn mark_started(&self, number: u64) {
-        let mut queue = lock(&self.queue);
+        let mut queue = self.queue.lock();
         queue.ready = None;
         queue.next = number + 1;
     }
 
     /// Queues segments for retirement. Readers must no longer be able to locate them.
     pub(super) fn release(&self, segments: impl IntoIterator<Item = (u64, u64)>) {
-        lock(&self.queue).released.extend(segments);
+        self.queue.lock().released.extend(segments);
     }
 
     /// Frees disk space by removing one prepared or spare file other than segment `wanted`. Returns false if
     /// none is left.
     pub(super) fn free_space(&self, wanted: u64) -> Result<bool, AppendError> {
         self.copies_on_write.store(true, Ordering::Relaxed);
-        let mut spares = lock(&self.spares);
+        let mut spares = self.spares.lock();
         self.check()?;
         let ready = {
-            let mut queue = lock(&self.queue);
+            let mut queue = self.queue.lock();
             queue.ready.take_if(|ready| ready.number != wanted)
         };
         let name = match (ready, spares.pop_front()) {
@@ -192,10 +194,10 @@ impl SegmentPool {
     /// Preparing comes first because an append may be waiting, unless a released segment can be reused or
     /// must free space.
     fn step(&self) -> Result<bool, AppendError> {
-        let mut spares = lock(&self.spares);
+        let mut spares = self.spares.lock();
         self.check()?;
         let (next, is_ready, released) = {
-            let queue = lock(&self.queue);
+            let queue = self.queue.lock();
             (queue.next, queue.ready.is_some(), queue.released.front().copied())
         };
         let keeps = released.is_some_and(|(_, file_bytes)| {
@@ -219,12 +221,12 @@ impl SegmentPool {
             }
         };
         if prepared.is_some() {
-            lock(&self.queue).ready = prepared;
+            self.queue.lock().ready = prepared;
             return Ok(true);
         }
         let Some((number, _)) = released else { return Ok(false) };
         self.retire(number, keeps)?;
-        lock(&self.queue).released.pop_front();
+        self.queue.lock().released.pop_front();
         if keeps {
             spares.push_back(number);
         }
@@ -319,13 +321,8 @@ impl SegmentPool {
 
     /// Classifies a failure that left durable data intact.
     fn failed(&self, name: &str, source: io::Error) -> AppendError {
-        AppendError::recoverable(name, lock(&self.queue).next, source)
+        AppendError::recoverable(name, self.queue.lock().next, source)
     }
-}
-
-/// Ignores lock poisoning: no panic leaves this state half updated.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

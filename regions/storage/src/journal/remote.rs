@@ -5,8 +5,10 @@
 //! delays writes.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::cache::FrameCache;
 use super::recycler::Recycling;
@@ -152,7 +154,7 @@ fn failure(error: DatabaseError, segment: u64) -> AppendError {
 
 impl SegmentDeletion {
     fn revision(&self) -> MutexGuard<'_, u64> {
-        self.revision.lock().unwrap_or_else(PoisonError::into_inner)
+        self.revision.lock()
     }
 }
 

@@ -1,7 +1,9 @@
 //! The journal view publishes the retained segments and the durable end to readers atomically.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use super::{JournalPosition, ReadError, SegmentInfo};
 
@@ -29,11 +31,11 @@ impl SharedView {
     }
 
     pub(super) fn load(&self) -> JournalView {
-        self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.latest.lock().clone()
     }
 
     pub(super) fn store(&self, view: JournalView) {
-        *self.latest.lock().unwrap_or_else(PoisonError::into_inner) = view;
+        *self.latest.lock() = view;
     }
 
     pub(super) fn record_failed_read(&self, segment: Option<u64>) {

@@ -3,8 +3,9 @@
 //! A write to a cached item takes no lock. A scan copies a few entries at a time, so no lock is held for long.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::Arc;
 
+use parking_lot::RwLock;
 use tombolo_datatypes::ItemState;
 use tombolo_replication::index::Direction;
 
@@ -24,21 +25,21 @@ impl Items {
         key: &[u8],
         new: impl FnOnce() -> Versions,
     ) -> Arc<Versions> {
-        let mut items = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut items = self.0.write();
         Arc::clone(items.entry(ItemBytes::from_slice(key)).or_insert_with(|| Arc::new(new())))
     }
 
     pub(super) fn get(&self, key: &[u8], commit: u64) -> Option<Arc<ItemState>> {
-        self.read().get(key)?.at(commit)
+        self.0.read().get(key)?.at(commit)
     }
 
     pub(super) fn len(&self) -> usize {
-        self.read().len()
+        self.0.read().len()
     }
 
     /// Returns the range from the first key up to the last.
     pub(super) fn span(&self) -> Option<ByteRange> {
-        let items = self.read();
+        let items = self.0.read();
         let (first, _) = items.first_key_value()?;
         let (last, _) = items.last_key_value()?;
         Some(ByteRange::new(first.to_vec()..last.to_vec(), Direction::Ascending))
@@ -50,7 +51,7 @@ impl Items {
     ) -> impl Iterator<Item = (Box<[u8]>, Arc<Versions>)> {
         let mut count = 1;
         let steps = core::iter::from_fn(move || {
-            let items = self.read();
+            let items = self.0.read();
             let entries = rest.order(items.range::<[u8], _>(rest.bounds())).take(count);
             let step: Vec<(Box<[u8]>, _)> =
                 entries.map(|(key, it)| (key[..].into(), Arc::clone(it))).collect();
@@ -59,9 +60,5 @@ impl Items {
             Some(step)
         });
         steps.flatten()
-    }
-
-    fn read(&self) -> RwLockReadGuard<'_, BTreeMap<ItemBytes, Arc<Versions>>> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -3,8 +3,8 @@
 //! The notes add no weight to the layer. Each belongs to a write whose idempotency record or item is counted.
 
 use std::collections::VecDeque;
-use std::sync::{MutexGuard, PoisonError};
 
+use parking_lot::MutexGuard;
 use tombolo_replication::anomaly::Note;
 
 use super::Layer;
@@ -15,7 +15,7 @@ pub(crate) struct LayerNotes(VecDeque<(u64, Note)>);
 
 impl Layer {
     pub(crate) fn notes(&self) -> MutexGuard<'_, LayerNotes> {
-        self.notes.lock().unwrap_or_else(PoisonError::into_inner)
+        self.notes.lock()
     }
 }
 

@@ -5,8 +5,8 @@
 use core::borrow::Borrow;
 use core::ops::Bound;
 use std::collections::BTreeSet;
-use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
+use parking_lot::RwLock;
 use tombolo_replication::index::Direction;
 
 #[derive(Debug)]
@@ -15,16 +15,16 @@ pub(super) struct SharedSet<K>(RwLock<BTreeSet<K>>);
 impl<K: Ord + Clone> SharedSet<K> {
     /// Returns true if the key is new.
     pub(super) fn insert(&self, key: K) -> bool {
-        self.write().insert(key)
+        self.0.write().insert(key)
     }
 
     /// Returns true if the set had the key.
     pub(super) fn remove(&self, key: &K) -> bool {
-        self.write().remove(key)
+        self.0.write().remove(key)
     }
 
     pub(super) fn contains(&self, key: &K) -> bool {
-        self.read().contains(key)
+        self.0.read().contains(key)
     }
 
     /// Returns the key within `bounds` that a scan in `direction` visits first.
@@ -36,7 +36,7 @@ impl<K: Ord + Clone> SharedSet<K> {
     where
         K: Borrow<Q>,
     {
-        let keys = self.read();
+        let keys = self.0.read();
         let mut within = keys.range::<Q, _>(bounds);
         match direction {
             Direction::Ascending => within.next().cloned(),
@@ -45,15 +45,7 @@ impl<K: Ord + Clone> SharedSet<K> {
     }
 
     pub(super) fn to_vec(&self) -> Vec<K> {
-        self.read().iter().cloned().collect()
-    }
-
-    fn read(&self) -> RwLockReadGuard<'_, BTreeSet<K>> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn write(&self) -> RwLockWriteGuard<'_, BTreeSet<K>> {
-        self.0.write().unwrap_or_else(PoisonError::into_inner)
+        self.0.read().iter().cloned().collect()
     }
 }
 

@@ -5,8 +5,9 @@
 //! Unreachable versions are dropped when a later one is published or added, so rewriting an item does not
 //! grow the layer.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use smallvec::SmallVec;
 use tombolo_datatypes::ItemState;
 
@@ -27,7 +28,7 @@ impl Versions {
 
     /// Returns the newest state at or before `commit`.
     pub(crate) fn at(&self, commit: u64) -> Option<Arc<ItemState>> {
-        let chain = self.chain();
+        let chain = self.0.lock();
         let seen = match chain.last() {
             Some((newest, _)) if *newest <= commit => chain.len(),
             _ => chain.partition_point(|(written, _)| *written <= commit),
@@ -37,7 +38,7 @@ impl Versions {
 
     /// Returns the newest state, if it is later than `commit`.
     pub(crate) fn after(&self, commit: u64) -> Option<Arc<ItemState>> {
-        self.chain().last().filter(|(newest, _)| *newest > commit).map(|(_, it)| Arc::clone(it))
+        self.0.lock().last().filter(|(newest, _)| *newest > commit).map(|(_, it)| Arc::clone(it))
     }
 
     /// Appends a version; `commit` must not decrease. Drops the versions invisible at `oldest_read` and
@@ -49,7 +50,7 @@ impl Versions {
         oldest_read: u64,
         mut dropped: impl FnMut(&ItemState),
     ) {
-        let mut chain = self.chain();
+        let mut chain = self.0.lock();
         // No reader can see the first of two writes in one group.
         if chain.last().is_some_and(|(newest, _)| *newest == commit)
             && let Some((_, between)) = chain.pop()
@@ -62,11 +63,7 @@ impl Versions {
 
     /// Drops the versions invisible at `oldest_read` and later, and calls `dropped` for each.
     pub(crate) fn prune(&self, oldest_read: u64, dropped: impl FnMut(&ItemState)) {
-        prune(&mut self.chain(), oldest_read, dropped);
-    }
-
-    fn chain(&self) -> MutexGuard<'_, Chain> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        prune(&mut self.0.lock(), oldest_read, dropped);
     }
 }
 

@@ -4,8 +4,8 @@
 //! position then lies in that segment, so every read advances after a bounded search.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use tombolo_causality::VersionVector;
 use tombolo_protocol::{ChangeDecoder, DecodeError, JournalRecord, change_dot, decode_position};
 use tombolo_replication::feed::{FeedBatch, FeedCursor, FeedFilter, Gap};
@@ -106,11 +106,11 @@ impl FeedReader {
                 advanced_bytes += frame_bytes;
             }
             if bytes - marked_bytes >= SPACING_BYTES {
-                self.marks().add(&at, journal.first());
+                self.marks.lock().add(&at, journal.first());
                 marked_bytes = bytes;
             }
         };
-        self.marks().add(&at, journal.first());
+        self.marks.lock().add(&at, journal.first());
         Ok(match stop {
             WalkEnd::Full => Ok(cursor.finish()),
             WalkEnd::End if cursor.position().descends(read.until) => Ok(cursor.finish()),
@@ -121,7 +121,7 @@ impl FeedReader {
 
     /// Finds the latest known boundary that `since` has passed. Returns `None` if it was released.
     fn seek(&self, since: Option<&VersionVector>) -> Result<Option<Mark>, StorageError> {
-        let mark = since.and_then(|since| self.marks().find(since));
+        let mark = since.and_then(|since| self.marks.lock().find(since));
         // Most readers are in the last segment. They need no list of segments, which grows with the feed.
         if mark.as_ref().is_some_and(|mark| mark.position.segment == self.journal.end().segment) {
             return Ok(mark);
@@ -141,11 +141,6 @@ impl FeedReader {
             }
         }
         Ok(found.map(|head| mark.filter(|mark| mark.position > head.position).unwrap_or(head)))
-    }
-
-    /// Ignores lock poisoning: every mark is valid by itself.
-    fn marks(&self) -> MutexGuard<'_, Marks> {
-        self.marks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -2,8 +2,9 @@
 //!
 //! A recording ends when its last holder drops it. It is either complete or interrupted, so no write is missed.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
+use parking_lot::{Mutex, MutexGuard};
 use tombolo_replication::leader::ItemUpdate;
 use tombolo_replication::tentative::CommitPoint;
 use tombolo_replication::{Catalog, Change, ItemKey, TableId};
@@ -39,7 +40,7 @@ impl Recording {
     }
 
     fn backlog(&self) -> MutexGuard<'_, Option<Backlog>> {
-        self.backlog.lock().unwrap_or_else(PoisonError::into_inner)
+        self.backlog.lock()
     }
 }
 

@@ -9,9 +9,10 @@ mod summary;
 mod update;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use lru::LruCache;
+use parking_lot::{Mutex, MutexGuard};
 use tombolo_causality::HybridTimestamp;
 use tombolo_replication::idempotency::{IdempotencyKeyHash, LedgerRecord};
 use tombolo_replication::state_transfer::RecordPosition;
@@ -64,7 +65,7 @@ impl StoredLedger {
     }
 
     fn remembered(&self) -> MutexGuard<'_, LruCache<IdempotencyKeyHash, Stamps, KeyHasher>> {
-        self.remembered.lock().unwrap_or_else(PoisonError::into_inner)
+        self.remembered.lock()
     }
 }
 

@@ -132,10 +132,10 @@ impl StorageBackend for RedbBackend {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Mutex;
     use std::sync::atomic::{AtomicBool, Ordering};
     use std::sync::mpsc::{Receiver, channel};
 
+    use parking_lot::Mutex;
     use redb::{Database, ReadableDatabase, TableDefinition};
 
     use super::*;
@@ -195,7 +195,7 @@ mod tests {
         }
 
         fn write_all_at(&self, _: &[u8], _: u64) -> io::Result<()> {
-            self.0.lock().unwrap().recv().unwrap_err();
+            self.0.lock().recv().unwrap_err();
             Ok(())
         }
 

@@ -12,7 +12,7 @@
 mod merging;
 
 use core::ops::{Bound, ControlFlow};
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use redb::{AccessGuard, ReadableDatabase, ReadableTable, Table, TableDefinition, TableError};
 use tombolo_replication::index::Direction;
@@ -52,7 +52,7 @@ impl SortedRun {
 impl StateDatabase {
     /// Returns the runs of the last commit, newest first.
     pub(super) fn runs(&self) -> Result<Vec<Arc<SortedRun>>, StorageError> {
-        let mut known = self.runs.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.runs.lock();
         if let Some(runs) = &*known {
             return Ok(runs.clone());
         }
@@ -68,7 +68,7 @@ impl StateDatabase {
     }
 
     fn set_runs(&self, runs: Vec<Arc<SortedRun>>) {
-        *self.runs.lock().unwrap_or_else(PoisonError::into_inner) = Some(runs);
+        *self.runs.lock() = Some(runs);
     }
 }
 

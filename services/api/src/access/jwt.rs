@@ -10,7 +10,7 @@ mod claims;
 pub(crate) mod rules;
 
 use std::io;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::{Header, Validation, decode, decode_header, get_current_timestamp};
@@ -113,7 +113,7 @@ impl JwtVerifier {
         keys: &TrustedKeys,
         jwt: &str,
     ) -> Result<(Arc<Principal>, JwtProof), BadCredential> {
-        let cache = || keys.verified.lock().unwrap_or_else(PoisonError::into_inner);
+        let cache = || keys.verified.lock();
         let hash = blake3::hash(jwt.as_bytes());
         let cached = cache().get(&hash).cloned();
         let (principal, end_s) = if let Some(cached) = cached {

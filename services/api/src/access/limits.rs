@@ -5,11 +5,12 @@
 
 use core::num::{NonZeroU32, NonZeroUsize};
 use core::time::Duration;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use governor::clock::Clock as _;
 use governor::{DefaultDirectRateLimiter, Quota, RateLimiter};
 use lru::LruCache;
+use parking_lot::Mutex;
 use tombolo_replication::access::{Principal, RequestLimits};
 use tombolo_replication::request::ENTRIES_MAX;
 use tombolo_settings::Security;
@@ -131,7 +132,7 @@ impl ClientLimiter {
                 connections: connections.map(|limit| Connections::new(limit.get() as usize)),
             })
         };
-        let mut usage = self.usage.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut usage = self.usage.lock();
         Some(Arc::clone(usage.get_or_insert_ref(id, new)))
     }
 }

@@ -5,10 +5,11 @@
 use core::net::SocketAddr;
 use core::num::NonZeroUsize;
 use core::time::Duration;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use actix_web::http::header::{self, HeaderMap, HeaderValue};
 use lru::LruCache;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use tombolo_causality::RegionId;
 use tombolo_region::TokenError;
@@ -67,7 +68,7 @@ impl Logins {
         let mut id = [0; 32];
         getrandom::fill(&mut id).map_err(|error| TokenError::Random(error.into()))?;
         let id = blake3::Hash::from(id);
-        let mut sessions = self.sessions();
+        let mut sessions = self.sessions.lock();
         let mut own = sessions.iter().filter(|(_, it)| it.principal_id == principal_id);
         if let Some((&idlest, _)) = own.nth(PRINCIPAL_LOGINS_MAX - 1) {
             sessions.pop(&idlest);
@@ -80,7 +81,7 @@ impl Logins {
 
     /// Ends the request's session. Returns the value of `Set-Cookie`.
     pub(crate) fn end(&self, headers: &HeaderMap, is_https: bool) -> String {
-        self.id(headers).and_then(|id| self.sessions().pop(&id));
+        self.id(headers).and_then(|id| self.sessions.lock().pop(&id));
         self.cookie("", Duration::ZERO, is_https)
     }
 
@@ -110,7 +111,7 @@ impl Logins {
 
     /// Returns the credential of the session `id`, unless that has ended.
     pub(super) fn credential_of(&self, id: &blake3::Hash) -> Option<Arc<str>> {
-        let mut sessions = self.sessions();
+        let mut sessions = self.sessions.lock();
         let session = sessions.get(id).filter(|it| it.began.elapsed() < LOGIN_AGE_MAX)?;
         Some(Arc::clone(&session.credential))
     }
@@ -124,10 +125,6 @@ impl Logins {
         let age_s = age.as_secs();
         let secure = if is_https { "; Secure" } else { "" };
         format!("{name}={value}; Max-Age={age_s}; Path=/; HttpOnly; SameSite=Strict{secure}")
-    }
-
-    fn sessions(&self) -> MutexGuard<'_, Sessions> {
-        self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -5,9 +5,9 @@
 use core::net::{IpAddr, Ipv6Addr, SocketAddr};
 use core::num::NonZeroUsize;
 use core::time::Duration;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use lru::LruCache;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// The failures that cost nothing.
@@ -34,7 +34,7 @@ impl Default for Penalties {
 impl Penalties {
     /// Records a failure, and returns the wait that it earns.
     pub(super) fn record(&self, from: Option<SocketAddr>) -> Duration {
-        let mut failures = self.failures();
+        let mut failures = self.0.lock();
         let recent = failures.get(&network(from)).filter(|(_, at)| at.elapsed() < FORGIVEN_AFTER);
         let count = recent.map_or(1, |(count, _)| count.saturating_add(1));
         failures.put(network(from), (count, Instant::now()));
@@ -44,11 +44,7 @@ impl Penalties {
     /// Returns the rest of an address's wait.
     pub(super) fn remaining(&self, from: Option<SocketAddr>) -> Duration {
         let remaining = |(count, at): &(u32, Instant)| penalty(*count).saturating_sub(at.elapsed());
-        self.failures().peek(&network(from)).map(remaining).unwrap_or_default()
-    }
-
-    fn failures(&self) -> MutexGuard<'_, Failures> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().peek(&network(from)).map(remaining).unwrap_or_default()
     }
 }
 

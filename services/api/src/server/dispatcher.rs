@@ -3,11 +3,12 @@
 //! On a node without the lease, the dispatcher gives them to the [relay](super::node).
 
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use actix_web::HttpResponse;
 use actix_web::dev::Payload;
 use arc_swap::ArcSwapOption;
+use parking_lot::{Mutex, MutexGuard};
 use tombolo_region::{Nodes, SubmitError};
 use tombolo_replication::space::SpaceName;
 use tombolo_settings::{Settings, SpaceIdentity};
@@ -58,7 +59,7 @@ impl Dispatcher {
     }
 
     pub(super) fn startup(&self) -> MutexGuard<'_, Startup> {
-        self.startup.lock().unwrap_or_else(PoisonError::into_inner)
+        self.startup.lock()
     }
 
     /// Returns the API if this process writes for the space.

@@ -19,8 +19,8 @@ mod threads;
 
 use core::time::Duration;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 use tombolo_bodies::capacity::CapacityBody;
 use tombolo_causality::RegionId;
@@ -117,7 +117,7 @@ impl Capacity {
             loop {
                 let region = region.clone();
                 match blocking(move || machine::slow_resources(&region)).await {
-                    Ok(resources) => self.samples().slow_resources = resources,
+                    Ok(resources) => self.0.lock().slow_resources = resources,
                     Err(error) => tracing::warn!(%error, "cannot measure open files and backups"),
                 }
                 sleep(INTERVAL).await;
@@ -127,7 +127,7 @@ impl Capacity {
             loop {
                 let view = region.data().view();
                 match in_background(move || view.largest_items()).await {
-                    Ok(items) => self.samples().largest_items = items,
+                    Ok(items) => self.0.lock().largest_items = items,
                     Err(error) => {
                         tracing::warn!(
                             error = with_causes(&error),
@@ -141,7 +141,7 @@ impl Capacity {
         let read_transaction_ids = async {
             while let Some(lease) = region.health().lease().cloned() {
                 match in_background(move || Ok(lease.transaction_ids()?)).await {
-                    Ok(ids) => self.samples().transaction_ids = ids.map(region::wraparound),
+                    Ok(ids) => self.0.lock().transaction_ids = ids.map(region::wraparound),
                     Err(error) => {
                         let error = with_causes(&error);
                         tracing::warn!(error, "cannot count the database's transaction ids");
@@ -155,7 +155,7 @@ impl Capacity {
 
     fn sample(&self, region: &Region, requests: &RequestMetrics, of_servers: ServerResources) {
         let resources = self.read(region, &self.read_items(region), of_servers);
-        let mut samples = self.samples();
+        let mut samples = self.0.lock();
         let now = Instant::now();
         for Resource { name, used, .. } in resources {
             samples.histories.entry(name).or_default().push(Sample { at: now, value: used });
@@ -173,7 +173,7 @@ impl Capacity {
     ) -> CapacityReport {
         let of_items = self.read_items(region);
         let resources = self.read(region, &of_items, of_servers);
-        let mut samples = self.samples();
+        let mut samples = self.0.lock();
         let now = Instant::now();
         let absences = samples.absences.update(region, now);
         // The time before a member left would dilute the growth since then.
@@ -206,7 +206,7 @@ impl Capacity {
     }
 
     fn read_items(&self, region: &Region) -> [ItemResource; 3] {
-        let sample = self.samples().largest_items.clone();
+        let sample = self.0.lock().largest_items.clone();
         items::resources(region, sample)
     }
 
@@ -219,17 +219,13 @@ impl Capacity {
         let ServerResources { resources: of_servers, reports_process, reports_database } =
             of_servers;
         let mut resources = if reports_process { machine::resources(region) } else { Vec::new() };
-        resources.extend(&self.samples().slow_resources);
+        resources.extend(&self.0.lock().slow_resources);
         resources.retain(|resource| reports_process || resource.name != machine::OPEN_FILES);
-        resources.extend(self.samples().transaction_ids.filter(|_| reports_database));
+        resources.extend(self.0.lock().transaction_ids.filter(|_| reports_database));
         resources.extend(region::resources(region).chain(of_servers));
-        resources.extend(self.samples().threads.resources(ThreadTimes::of(region)));
+        resources.extend(self.0.lock().threads.resources(ThreadTimes::of(region)));
         resources.extend(of_items.iter().map(|named| named.resource));
         resources.retain(|resource| resource.limit > 0);
         resources
-    }
-
-    fn samples(&self) -> MutexGuard<'_, Samples> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -8,8 +8,8 @@ mod sampler;
 
 use core::time::Duration;
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 use tombolo_bodies::series::{LinkSeriesBody, RouteSeriesBody, SeriesBody};
 use tombolo_causality::{CollectFew as _, RegionId};
@@ -74,7 +74,7 @@ impl Series {
     }
 
     fn points(&self) -> MutexGuard<'_, VecDeque<Point>> {
-        self.points.lock().unwrap_or_else(PoisonError::into_inner)
+        self.points.lock()
     }
 }
 

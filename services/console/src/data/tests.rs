@@ -1,9 +1,10 @@
 //! The pages and forms against a scripted region.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures_util::FutureExt;
 use futures_util::future::{LocalBoxFuture, ready};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::url::with_query;
@@ -60,7 +61,7 @@ impl Backend for Region {
             _ => (200, json!({"tables": [], "counting": false, "links": []})),
         };
         if call.method != "GET" {
-            self.writes.lock().unwrap().push(call);
+            self.writes.lock().push(call);
         }
         let etag = Some("\"v2\"".to_owned());
         ready(Ok(AdminReply {
@@ -90,7 +91,7 @@ fn request(target: &str, fields: &[(&str, &str)]) -> (u16, String, Vec<AdminCall
     let console = Console::new("a".into(), ConsoleAccess::ReadWrite);
     let response = console.respond(region.clone(), request).now_or_never().unwrap();
     let ResponseContent::Full(page) = response.body else { panic!("a page is no stream") };
-    let writes = region.writes.lock().unwrap().clone();
+    let writes = region.writes.lock().clone();
     (response.status, String::from_utf8(page).unwrap(), writes)
 }
 

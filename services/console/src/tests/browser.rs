@@ -16,7 +16,7 @@ fn listing(page: Value) -> Arc<Mock> {
 }
 
 fn targets(mock: &Mock) -> String {
-    mock.calls.lock().unwrap().iter().map(|call| call.target.as_str()).collect()
+    mock.calls.lock().iter().map(|call| call.target.as_str()).collect()
 }
 
 #[test]

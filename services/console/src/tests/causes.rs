@@ -84,7 +84,7 @@ fn the_number_waits_for_no_peer_and_needs_the_monitor_scope() {
     run(async {
         let mock = Mock::healthy();
         let began = Instant::now();
-        mock.resources.lock().unwrap().retain(|(region, _), _| region == OWN);
+        mock.resources.lock().retain(|(region, _), _| region == OWN);
         mock.set_link(OWN, AP, "down", "silence");
         for (scope, is_shown) in [(Scope::Monitor, true), (Scope::Read, false)] {
             mock.sign_in("ada", grant(&[scope]));

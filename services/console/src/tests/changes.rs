@@ -11,7 +11,7 @@ fn entry(key: &str) -> Value {
 }
 
 fn positions(mock: &Mock) -> Vec<String> {
-    let calls = mock.calls.lock().unwrap();
+    let calls = mock.calls.lock();
     calls.iter().filter_map(|call| Some(call.target.split_once("since=")?.1.to_owned())).collect()
 }
 

@@ -50,7 +50,7 @@ fn cluster() -> Arc<Mock> {
 async fn submit(page: &str, form: &str) -> (u16, String) {
     let mock = cluster();
     let status = mock.request(&format!("/console/{page}"), Some(form)).await.status;
-    let calls = mock.calls.lock().unwrap();
+    let calls = mock.calls.lock();
     let change = calls.iter().rfind(|call| call.method != "GET").map(|call| {
         let headers: Vec<_> = call.headers.iter().map(|(_, value)| value.as_str()).collect();
         let body = String::from_utf8_lossy(&call.body);
@@ -90,7 +90,7 @@ fn a_look_up_carries_its_bounds_to_the_region_the_next_page_and_the_command() {
         let html = text(mock.request(page, None).await).replace("&#38;", "&").replace("&amp;", "&");
         let bounds = "equal=a%26b&from=-1&reverse=true";
         let target = format!("/v1/tables/users/indexes/by?consistency=eventual&{bounds}&limit=50");
-        assert!(mock.calls.lock().unwrap().iter().any(|call| call.target == target));
+        assert!(mock.calls.lock().iter().any(|call| call.target == target));
         assert_has(
             &html,
             &[&format!("index=by&{bounds}&cursor=on"), "--index by --equal", "--from=-1 --reverse"],

@@ -12,12 +12,12 @@ const PAGES: [&str; 7] = ["overview", "map", "links", "storage", "latency", "mem
 fn no_page_waits_for_a_peer_and_viewers_share_one_call() {
     run(async {
         let mock = Mock::healthy();
-        mock.resources.lock().unwrap().retain(|(region, _), _| region == OWN);
+        mock.resources.lock().retain(|(region, _), _| region == OWN);
         for page in PAGES.repeat(2) {
             assert_eq!(mock.request(&format!("/console/{page}"), None).await.status, 200, "{page}");
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
-        let asked = mock.calls.lock().unwrap().iter().filter(|call| call.peer.is_some()).count();
+        let asked = mock.calls.lock().iter().filter(|call| call.peer.is_some()).count();
         assert_eq!(asked, 10, "five resources of two peers");
     });
 }

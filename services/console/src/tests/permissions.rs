@@ -126,7 +126,7 @@ async fn walk(grant: &Grant) -> String {
         // This fragment needs the fields of its form.
         queue.retain(|link| link != "members/command?form=remove");
     }
-    for call in mock.calls.lock().unwrap().iter() {
+    for call in mock.calls.lock().iter() {
         assert!(allows_call(grant, call.method, &call.target), "{grant:?} calls {}", call.target);
     }
     let mut tabs = Vec::new();

@@ -23,8 +23,7 @@ fn a_link_is_resumed_in_the_region_that_paused_it() {
         }
         let done = mock.request("/console/links/resume", Some("at=eu-west&peer=us-east")).await;
         assert_has(header(&done, "location"), &["links?at=eu-west"]);
-        let call =
-            mock.calls.lock().unwrap().iter().find(|it| it.method == "POST").cloned().unwrap();
+        let call = mock.calls.lock().iter().find(|it| it.method == "POST").cloned().unwrap();
         assert_eq!(
             (call.peer.as_deref(), &*call.target),
             (Some("eu-west"), "/v1/links/us-east/resume")

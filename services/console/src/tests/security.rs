@@ -24,7 +24,7 @@ fn a_new_token_omits_empty_fields_and_shows_its_secret_in_the_answer() {
         let page = text(response);
         assert_has(&page, &["id=\"new-token\">s3cret<"]);
         assert_eq!(page.matches("s3cret").count(), 1);
-        let body: Value = serde_json::from_slice(&mock.calls.lock().unwrap()[0].body).unwrap();
+        let body: Value = serde_json::from_slice(&mock.calls.lock()[0].body).unwrap();
         let scopes = ["read", "write"];
         let tables = ["a", "b*"];
         assert_eq!(
@@ -50,7 +50,7 @@ fn further_grants_join_the_first_and_are_all_listed() {
             {"scopes": ["write"], "tables": ["a", "b"], "key_prefix": "al:1"}]);
         mock.edit(OWN, "tokens", |it| *it = json!({"id": "t2", "token": "s3cret"}));
         assert_eq!(mock.request("/console/tokens/new", Some(form)).await.status, 200);
-        let body: Value = serde_json::from_slice(&mock.calls.lock().unwrap()[0].body).unwrap();
+        let body: Value = serde_json::from_slice(&mock.calls.lock()[0].body).unwrap();
         assert_eq!(body, json!({"name": "ci", "grants": grants}));
 
         let mock = Mock::healthy();
@@ -104,7 +104,7 @@ fn the_audit_log_has_pages_and_names_unreachable_regions() {
             &["forbidden", "cursor=c2", "entries of eu-west, which cannot be reached"],
         );
         assert!(!page.contains("<i>"));
-        let target = mock.calls.lock().unwrap()[0].target.clone();
+        let target = mock.calls.lock()[0].target.clone();
         assert_eq!(target, "/v1/audit?cursor=c1&limit=50&region=us-east");
     });
 }

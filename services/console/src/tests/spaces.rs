@@ -39,10 +39,7 @@ fn the_overview_covers_the_local_spaces_and_forgets_their_reports() {
         reports["links"]["links"][0]["reason"] = json!("paused here");
         let cluster = json!({"regions": [reports], "unreachable": []});
         for (name, body) in [("cluster", cluster), ("tables", json!({"tables": []}))] {
-            mock.resources
-                .lock()
-                .unwrap()
-                .insert((OWN.into(), format!("/spaces/us/v1/{name}")), body);
+            mock.resources.lock().insert((OWN.into(), format!("/spaces/us/v1/{name}")), body);
         }
         let overview = async || text(mock.request("/console", None).await);
         overview().await;
@@ -61,7 +58,7 @@ fn the_overview_covers_the_local_spaces_and_forgets_their_reports() {
         let page = text(mock.request("/console/spaces", None).await);
         assert_has(&page, &["https://eu.example/spaces/eu/console", "tables?space=us"]);
         assert!(!page.contains("tables?space=eu"));
-        assert!(mock.calls.lock().unwrap().iter().all(|call| !call.target.contains("/spaces/eu")));
+        assert!(mock.calls.lock().iter().all(|call| !call.target.contains("/spaces/eu")));
     });
 }
 

@@ -9,9 +9,10 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 use tombolo_causality::VersionVector;
 use tombolo_replication::access::Scope;
@@ -84,7 +85,7 @@ struct DocumentTally {
 impl DocumentCounts {
     /// Returns the number of documents at the last count, if the cache has it.
     pub(super) fn last_size(&self, db: &CouchDatabase) -> Option<u64> {
-        let cache = self.cache();
+        let cache = self.0.lock();
         let (_, cached) = cache.by_prefix.get(&ReadableDocuments::of(db))?;
         cached.size
     }
@@ -96,7 +97,7 @@ impl DocumentCounts {
         db: &CouchDatabase,
         backlog: u64,
     ) -> Result<Option<u64>, CouchError> {
-        let cached = self.cache().open(&ReadableDocuments::of(db));
+        let cached = self.0.lock().open(&ReadableDocuments::of(db));
         let is_recent = cached.counted_at.is_some_and(|at| at.elapsed() < SIZE_LIFETIME);
         // Another call may take long to count a large database.
         if is_recent || (cached.is_large() && cached.is_being_counted()) {
@@ -123,7 +124,7 @@ impl DocumentCounts {
         steps_max: u64,
     ) -> Result<OwnedMutexGuard<DocumentTally>, CouchError> {
         let readable = ReadableDocuments::of(db);
-        let mut cached = self.cache().open(&readable);
+        let mut cached = self.0.lock().open(&readable);
         let mut tally = Arc::clone(&cached.tally).lock_owned().await;
         for _ in 0..steps_max {
             if tally.counted.covers(goal) {
@@ -138,20 +139,15 @@ impl DocumentCounts {
             });
             tally = stepped.await?;
             cached.hashes = tally.hashes();
-            self.cache().store(&readable, cached.clone());
+            self.0.lock().store(&readable, cached.clone());
         }
         if tally.counted.covers(goal) {
             cached.hashes = tally.hashes();
             cached.size = Some(tally.size());
             cached.counted_at = Some(Instant::now());
-            self.cache().store(&readable, cached);
+            self.0.lock().store(&readable, cached);
         }
         Ok(tally)
-    }
-
-    /// Ignores lock poisoning: no change of the cache can panic halfway.
-    fn cache(&self) -> MutexGuard<'_, TallyCache> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -6,8 +6,9 @@
 use core::ops::ControlFlow;
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 use tombolo_causality::VersionVector;
@@ -93,9 +94,8 @@ impl Watcher {
         }
     }
 
-    /// Ignores lock poisoning: a feed that wakes in vain does no harm.
     fn state(&self) -> MutexGuard<'_, WatcherState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -3,14 +3,13 @@
 use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use core::task::{Context, Poll};
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures_util::task::AtomicWaker;
+use parking_lot::Mutex;
 use tombolo_region::memory::{MemoryBudget, Purpose, Reservation, SMALL_BYTES};
 use tombolo_replication::access::Principal;
 use tombolo_resp::Reply;
-
-use crate::lock;
 
 /// The unread messages of one subscriber.
 const REDIS_OUTBOX_BYTES_MAX: usize = 8 << 20;
@@ -64,7 +63,7 @@ impl MessageMemory {
     /// Updates the reservation in coarse steps, so that short messages take no lock.
     fn record(&self, before: usize, after: usize) {
         if before / SMALL_BYTES != after / SMALL_BYTES {
-            let mut reservation = lock(&self.reservation);
+            let mut reservation = self.reservation.lock();
             reservation.set(self.bytes.load(Ordering::Relaxed) / SMALL_BYTES * SMALL_BYTES);
         }
     }
@@ -97,7 +96,7 @@ impl Drop for OutboxMessage {
 
 impl SubscriberOutbox {
     pub(super) fn push(&self, message: &Arc<OutboxMessage>) {
-        let mut queue = lock(&self.queue);
+        let mut queue = self.queue.lock();
         let bytes_max =
             if message.memory.is_scarce() { SCARCE_BYTES } else { REDIS_OUTBOX_BYTES_MAX };
         if queue.has_overflowed || queue.bytes > bytes_max {
@@ -121,31 +120,31 @@ impl SubscriberOutbox {
     }
 
     pub(crate) fn pop(&self) -> Option<Arc<OutboxMessage>> {
-        let mut queue = lock(&self.queue);
+        let mut queue = self.queue.lock();
         let message = queue.messages.pop_front()?;
         queue.bytes -= message.bytes;
         Some(message)
     }
 
     pub(crate) fn take(&self) -> VecDeque<Arc<OutboxMessage>> {
-        let mut queue = lock(&self.queue);
+        let mut queue = self.queue.lock();
         queue.bytes = 0;
         core::mem::take(&mut queue.messages)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        lock(&self.queue).messages.is_empty()
+        self.queue.lock().messages.is_empty()
     }
 
     pub(crate) fn len(&self) -> usize {
-        lock(&self.queue).messages.len()
+        self.queue.lock().messages.len()
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        lock(&self.queue).bytes
+        self.queue.lock().bytes
     }
 
     pub(crate) fn has_overflowed(&self) -> bool {
-        lock(&self.queue).has_overflowed
+        self.queue.lock().has_overflowed
     }
 }

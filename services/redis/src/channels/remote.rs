@@ -13,7 +13,7 @@ use tombolo_replication::Gate;
 use tombolo_resp::Bytes;
 
 use super::waiting::PublishedMessage;
-use crate::{ServerState, lock};
+use crate::ServerState;
 
 /// The start of a publication's channel, if its fragments form a [`RedisMessage`]. The Redis channel follows.
 const PREFIX: &[u8] = b"redis5/";
@@ -126,7 +126,7 @@ impl ServerState {
         while let Some((region, Publication { channel, payload })) = subscriber.next().await {
             let Some(bytes) = assemblies.entry(region).or_default().add(&payload) else { continue };
             match decode(region, &channel, &bytes) {
-                Ok(published) => self.accept(&mut lock(&self.channels.waiting), published),
+                Ok(published) => self.accept(&mut self.channels.waiting.lock(), published),
                 Err(error) => tracing::warn!(%region, %error, "invalid Redis message"),
             }
         }

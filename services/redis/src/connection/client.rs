@@ -11,7 +11,6 @@ use super::multi::Multi;
 use super::other_clients::describe;
 use crate::channels::SubscribeBy;
 use crate::error::{excerpt, syntax};
-use crate::lock;
 
 /// The longest name of a connection or of its library.
 const NAME_BYTES: usize = 1_024;
@@ -66,7 +65,7 @@ impl RedisConnection<'_> {
     }
 
     fn set_name(&self, name: &Bytes) -> CommandResult {
-        lock(&self.entry.facts).name = parse_name(CLIENT_NAMES, name)?;
+        self.entry.facts.lock().name = parse_name(CLIENT_NAMES, name)?;
         Ok(Reply::OK)
     }
 
@@ -74,7 +73,7 @@ impl RedisConnection<'_> {
     fn set_library(&self, attribute: &[u8], value: &Bytes) -> Reply {
         let attribute = excerpt(attribute).to_ascii_lowercase();
         let name = parse_name(&attribute, value).unwrap_or_default();
-        let mut facts = lock(&self.entry.facts);
+        let mut facts = self.entry.facts.lock();
         match attribute.as_str() {
             "lib-name" => facts.lib_name = name,
             "lib-ver" => facts.lib_version = name,
@@ -95,7 +94,7 @@ impl RedisConnection<'_> {
 
     /// Shows the connection's state and calls to other connections.
     pub(super) fn share_facts(&mut self) {
-        let mut facts = lock(&self.entry.facts);
+        let mut facts = self.entry.facts.lock();
         if !self.tally.is_empty() {
             facts.command = Some((self.command, Instant::now()));
         }

@@ -16,7 +16,6 @@ use super::commands::{self, CommandAction, ConnectionCommand};
 use super::{Closed, RedisConnection, discovery};
 use crate::clients::Blockage;
 use crate::error::{excerpt, refused};
-use crate::lock;
 
 const CACHING: &str = "client|caching";
 
@@ -228,7 +227,7 @@ impl RedisConnection<'_> {
 
     /// Answers a command that has run alone.
     fn finish(&mut self, began: Instant, mut reply: Reply) {
-        if core::mem::take(&mut lock(&self.entry.facts).blockage) == Blockage::Failed {
+        if core::mem::take(&mut self.entry.facts.lock().blockage) == Blockage::Failed {
             reply = Reply::error("UNBLOCKED client unblocked via CLIENT UNBLOCK");
         }
         self.answer(self.command, began.elapsed().saturating_sub(self.blocked_time), reply);

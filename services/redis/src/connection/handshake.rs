@@ -10,7 +10,6 @@ use super::client::{CLIENT_NAMES, parse_name};
 use super::commands::{CommandResult, subcommand};
 use super::info::VERSION;
 use crate::error::{integer, refused, syntax};
-use crate::lock;
 
 pub(super) fn parse_database(text: &[u8]) -> Result<usize, Reply> {
     match usize::try_from(integer(text)?) {
@@ -41,8 +40,8 @@ impl RedisConnection<'_> {
             let principal = principal.map_err(|refusal| refused(&refusal))?;
             self.client.set_principal(principal.clone());
             self.memory.set_user(self.client.context.user());
-            lock(&self.entry.facts).principal.clone_from(&self.client.context.principal);
-            *lock(&self.entry.outbox.principal) = Some(principal.clone());
+            self.entry.facts.lock().principal.clone_from(&self.client.context.principal);
+            *self.entry.outbox.principal.lock() = Some(principal.clone());
             self.server.with_tracking(|table| table.set_principal(self.entry.id, principal));
             self.drop_forbidden_subscriptions();
         }
@@ -80,7 +79,7 @@ impl RedisConnection<'_> {
             return Err(Reply::error("NOAUTH send AUTH first, or HELLO 3 AUTH default TOKEN"));
         }
         if let Some(name) = name {
-            lock(&self.entry.facts).name = name;
+            self.entry.facts.lock().name = name;
         }
         // Queued invalidations have the form of the earlier protocol.
         self.send_all_messages();
@@ -111,11 +110,11 @@ impl RedisConnection<'_> {
     pub(super) fn reset(&mut self) -> CommandResult {
         if self.client.context.principal.take().is_some() {
             self.admission.log_out();
-            lock(&self.entry.facts).principal = None;
+            self.entry.facts.lock().principal = None;
             self.login_deadline = Instant::now() + self.server.region.settings().http.keep_alive;
         }
         self.multi = None;
-        lock(&self.entry.facts).name = None;
+        self.entry.facts.lock().name = None;
         self.reply_mode = ReplyMode::On;
         self.client.database = 0;
         self.client.protocol = Protocol::Resp2;

@@ -10,10 +10,10 @@ use tombolo_resp::{Bytes, Reply};
 
 use super::commands::{CommandResult, unknown_subcommand};
 use super::{Closed, RedisConnection};
+use crate::ServerState;
 use crate::error::syntax;
 use crate::events::Audience;
 use crate::tracking::{TrackingMode, TrackingOptions};
-use crate::{ServerState, lock};
 
 /// Keeps a connection in the tracking table, until it is dropped.
 pub(super) struct ClientTracking {
@@ -101,7 +101,7 @@ impl RedisConnection<'_> {
         let principal = self.client.context.principal.clone();
         let percent = self.server.region.settings().jwt.pool_percent_max;
         self.server.with_tracking(|table| table.enable(id, &options, principal, percent))?;
-        lock(&self.entry.facts).redirect = Some(options.redirect.unwrap_or(0));
+        self.entry.facts.lock().redirect = Some(options.redirect.unwrap_or(0));
         self.client.author = if options.skips_own_writes {
             PipelineAuthor::Connection(id)
         } else {
@@ -115,7 +115,7 @@ impl RedisConnection<'_> {
     pub(super) fn stop_tracking(&mut self) {
         self.tracking = None;
         self.client.author = PipelineAuthor::Anyone;
-        lock(&self.entry.facts).redirect = None;
+        self.entry.facts.lock().redirect = None;
     }
 
     pub(super) fn set_caching(&mut self, arguments: &[Bytes]) -> CommandResult {
@@ -140,7 +140,7 @@ impl RedisConnection<'_> {
     }
 
     pub(super) fn redirection(&self) -> Reply {
-        lock(&self.entry.facts).redirect.map_or(Reply::Integer(-1), Reply::count)
+        self.entry.facts.lock().redirect.map_or(Reply::Integer(-1), Reply::count)
     }
 
     pub(super) fn tracking_info(&self) -> Reply {

@@ -17,8 +17,8 @@ use super::DatabaseTables;
 use super::naming::{NamedStep, NamedWrite};
 use super::queue::QueuedWork;
 use super::timers::{ExpiryTimers, TURN_KEYS, TimerFindings};
+use crate::ServerState;
 use crate::tracking::{DatabaseKey, TrackingTable};
-use crate::{ServerState, lock};
 
 /// Larger states are compared and freed on a blocking thread.
 const INLINE_STATE_BYTES: usize = 4 << 20;
@@ -65,7 +65,7 @@ pub(crate) async fn notify_listeners(server: Arc<ServerState>) {
             Some(notifier) => findings = notifier.timers.wait(events.queued.notified()).await,
             None => events.queued.notified().await,
         }
-        let (queued, last_number) = lock(&events.queue).take();
+        let (queued, last_number) = events.queue.lock().take();
         for work in queued {
             match (work, &mut running) {
                 (QueuedWork::Start { catalog, now_ms }, _) => {

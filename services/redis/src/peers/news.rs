@@ -10,7 +10,7 @@ use tombolo_keyspace::{Attendance, Readiness};
 use tombolo_protocol::ListenerAddresses;
 
 use super::{ListenerTable, PeerListener, PeerListeners};
-use crate::{ServerState, lock};
+use crate::ServerState;
 
 /// The latest that is known of another region's listeners.
 #[derive(Debug)]
@@ -38,7 +38,7 @@ impl ListenerTable {
 impl PeerListeners {
     /// Returns the regions that tell this one that they are ready, by name.
     pub(crate) fn heard_ready(&self) -> Vec<(RegionId, ListenerAddresses)> {
-        let table = lock(&self.table);
+        let table = self.table.lock();
         let ready = table.heard().filter(|(_, peer)| peer.status.is_ready);
         let mut ready: Vec<_> = ready.map(|(region, peer)| (*region, peer.addresses())).collect();
         ready.sort_by_key(|(region, _)| *region);
@@ -50,7 +50,7 @@ impl PeerListeners {
         // Earlier protocols report only the names.
         let is_used =
             |peer: &PeerListener| peer.sentinel.is_used || !peer.status.master_names.is_empty();
-        lock(&self.table).peers.values().any(is_used)
+        self.table.lock().peers.values().any(is_used)
     }
 }
 
@@ -65,7 +65,7 @@ impl ServerState {
         heard.extend(&agreement.witnesses);
         heard.retain(|region| !agreement.silent.contains(region));
         let reporting: Vec<_> =
-            lock(&self.peers.table).heard().map(|(region, _)| *region).collect();
+            self.peers.table.lock().heard().map(|(region, _)| *region).collect();
         heard.extend(&reporting);
         Attendance {
             members: members.listed().len() + agreement.witnesses.len(),
@@ -78,7 +78,7 @@ impl ServerState {
     /// Returns the news of each other member that has any. A region's own report counts before that of a third.
     pub(crate) fn peer_news(&self) -> BTreeMap<RegionId, PeerNews> {
         let members = self.region.members();
-        let table = lock(&self.peers.table);
+        let table = self.peers.table.lock();
         let last = |peer: &PeerListener| PeerNews { addresses: peer.addresses(), readiness: None };
         let mut news: BTreeMap<_, _> =
             table.peers.iter().map(|(region, peer)| (*region, last(peer))).collect_few();

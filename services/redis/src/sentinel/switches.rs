@@ -18,8 +18,8 @@ use tombolo_redis_executor::channel::SWITCH_MASTER;
 use tombolo_resp::Reply;
 
 use super::{Master, is_event};
+use crate::ServerState;
 use crate::clients::ClientEntry;
-use crate::{ServerState, lock};
 
 /// A region keeps its clients if it is ready again within this time.
 const GRACE: Duration = Duration::from_secs(1);
@@ -47,8 +47,8 @@ impl ServerState {
             });
             let reports = reports.filter(|(region, _)| *region != self.region.name());
             let attendance = self.attendance();
-            lock(&self.sentinel.succession).observe(started_at.elapsed(), &attendance, reports);
-            if !lock(&self.sentinel.succession).is_minority() {
+            self.sentinel.succession.lock().observe(started_at.elapsed(), &attendance, reports);
+            if !self.sentinel.succession.lock().is_minority() {
                 self.announce_changes(&mut masters);
             }
             self.next_check().await;
@@ -75,7 +75,7 @@ impl ServerState {
         if region == self.region.name() {
             return self.region.is_serving();
         }
-        lock(&self.sentinel.succession).readiness(region) == Some(Readiness::Ready)
+        self.sentinel.succession.lock().readiness(region) == Some(Readiness::Ready)
     }
 
     /// Moves Sentinel clients away from regions that stop being ready, until the task is aborted.
@@ -122,7 +122,7 @@ impl ServerState {
 
     /// Offers this region in place of a lost one, under the names that mean no region. Jedis waits for this message.
     fn replace_lost(&self, lost: &Master) {
-        if !self.region.is_serving() || lock(&self.sentinel.succession).is_minority() {
+        if !self.region.is_serving() || self.sentinel.succession.lock().is_minority() {
             return;
         }
         for name in self.master_names() {

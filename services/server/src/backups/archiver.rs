@@ -16,9 +16,10 @@ mod upload;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 use tombolo_region::{CompletedBackup, Region, RegionBackupError};
@@ -92,10 +93,6 @@ impl GapReport {
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Archiver {
     pub(super) fn new(settings: &Backup) -> Self {
         Self {
@@ -113,7 +110,7 @@ impl Archiver {
     }
 
     fn open(&self) -> Vec<Arc<OpenArchive>> {
-        lock(&self.state).open.clone().unwrap_or_default()
+        self.state.lock().open.clone().unwrap_or_default()
     }
 
     /// Returns the folders that must not be pruned yet.
@@ -132,7 +129,7 @@ impl Archiver {
 
     /// Returns true until [`Self::resume`] is called.
     pub(super) fn awaits_resume(&self) -> bool {
-        self.is_on() && lock(&self.state).open.is_none()
+        self.is_on() && self.state.lock().open.is_none()
     }
 
     /// Opens the archives of the last finished backup and of the newest one, and adds what they lack.
@@ -152,10 +149,10 @@ impl Archiver {
             drop(progress);
             archive
         });
-        lock(&self.state).open = Some(open.collect());
+        self.state.lock().open = Some(open.collect());
         self.add_pieces(region).await;
         let is_continued = self.open().iter().any(|archive| archive.progress().is_live());
-        let gaps = &mut lock(&self.state).gaps;
+        let gaps = &mut self.state.lock().gaps;
         gaps.is_suspected = !is_continued && !gaps.is_unrecorded;
     }
 
@@ -167,7 +164,7 @@ impl Archiver {
     ) -> Result<CompletedBackup, RegionBackupError> {
         let archive = self.archive(region, folder);
         // The journal is held from now on, which is before the backup picks its view.
-        lock(&self.state).open.get_or_insert_default().push(Arc::clone(&archive));
+        self.state.lock().open.get_or_insert_default().push(Arc::clone(&archive));
         let begun = Arc::clone(&archive);
         let on_begun = move |disk, first| begun.begin(disk, first);
         let written =
@@ -206,7 +203,7 @@ impl Archiver {
     }
 
     fn close(&self, is_over: impl Fn(&OpenArchive) -> bool) -> Vec<Arc<OpenArchive>> {
-        let closed: Vec<_> = match &mut lock(&self.state).open {
+        let closed: Vec<_> = match &mut self.state.lock().open {
             Some(open) => open.extract_if(.., |archive| is_over(archive)).collect(),
             None => Vec::new(),
         };
@@ -225,7 +222,7 @@ impl Archiver {
     /// Returns true if a gap has been found since the last call.
     pub(super) fn take_gap(&self) -> bool {
         self.review();
-        let is_found = lock(&self.state).gaps.take(Instant::now());
+        let is_found = self.state.lock().gaps.take(Instant::now());
         self.changed.notify_one();
         is_found
     }
@@ -233,7 +230,7 @@ impl Archiver {
     /// Waits until an archive has ended, and a backup may follow.
     pub(super) async fn await_end(&self) {
         self.ended.notified().await;
-        let next_backup = lock(&self.state).gaps.next_backup;
+        let next_backup = self.state.lock().gaps.next_backup;
         if let Some((at, _)) = next_backup {
             sleep_until(at).await;
         }
@@ -242,7 +239,7 @@ impl Archiver {
     /// Returns true unless [`Self::read_ranges`] has succeeded recently.
     pub(super) fn lacks_ranges(&self) -> bool {
         let age_max = self.settings.archive_interval.saturating_mul(PIECES_PER_LISTING);
-        lock(&self.state).ranges_read_at.is_none_or(|read_at| read_at.elapsed() >= age_max)
+        self.state.lock().ranges_read_at.is_none_or(|read_at| read_at.elapsed() >= age_max)
     }
 
     /// Lists the pieces of all backups of `series`. Blocks.
@@ -259,7 +256,7 @@ impl Archiver {
                 BackupRange { from_ms: backup.taken_at_ms, until_ms, bytes: range::bytes(&pieces) };
             ranges.insert(backup.folder, range);
         }
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         if std::mem::take(&mut state.gaps.is_suspected) && range::ends_with_gap(ranges.values()) {
             let cause = "the directory lacks the bucket's last archive";
             tracing::error!(cause, "the archive has a gap");
@@ -275,7 +272,7 @@ impl Archiver {
 
     /// Collects the gaps and the ranges of the open archives.
     fn review(&self) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let open = state.open.clone().unwrap_or_default();
         let mut current_ms = Vec::new();
         for archive in open {

@@ -6,9 +6,11 @@
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::collections::VecDeque;
 use std::io;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
+
+use parking_lot::{Condvar, Mutex, MutexGuard};
 
 /// The most bytes that wait for the reader, beyond one line.
 const QUEUE_BYTES_MAX: usize = 1 << 20;
@@ -70,13 +72,13 @@ impl Outlet {
         let is_busy = |queue: &mut LineQueue| {
             (queue.writing_since.is_some() || !queue.lines.is_empty()) && !queue.is_stalled()
         };
-        drop(self.0.changed.wait_timeout_while(self.0.queue(), STALL_TIMEOUT, is_busy));
+        self.0.changed.wait_while_for(&mut self.0.queue(), is_busy, STALL_TIMEOUT);
     }
 }
 
 impl OutletState {
     fn queue(&self) -> MutexGuard<'_, LineQueue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queue.lock()
     }
 
     fn count_dropped(&self, queue: &mut LineQueue) {
@@ -115,7 +117,7 @@ impl OutletState {
                 queue.writing_since = Some(Instant::now());
                 return line;
             }
-            queue = self.changed.wait(queue).unwrap_or_else(PoisonError::into_inner);
+            self.changed.wait(&mut queue);
         }
     }
 }

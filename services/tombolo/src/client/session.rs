@@ -9,8 +9,8 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use tombolo_replication::space::SpaceName;
 
 use crate::failure::CliError;
@@ -69,7 +69,7 @@ impl CliSession {
     }
 
     pub(crate) fn token(&self) -> Option<String> {
-        self.token.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.token.lock().clone()
     }
 
     /// Returns the request header that carries the token.
@@ -79,7 +79,7 @@ impl CliSession {
 
     /// Stores the token of a response.
     pub(crate) fn advance(&self, token: &str) {
-        *self.token.lock().unwrap_or_else(PoisonError::into_inner) = Some(token.to_owned());
+        *self.token.lock() = Some(token.to_owned());
     }
 
     /// Prints the `Tombolo-Session-Lost` of a response. Consecutive responses that have it cause one warning.

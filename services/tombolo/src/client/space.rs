@@ -4,8 +4,8 @@
 //! from https to http, and never repeats a call that may have been applied.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value;
 use tombolo_replication::space::SpaceName;
 
@@ -47,7 +47,7 @@ impl SpaceRoutes {
     }
 
     fn found(&self) -> MutexGuard<'_, BTreeMap<(SpaceName, String), Address>> {
-        self.found.lock().unwrap_or_else(PoisonError::into_inner)
+        self.found.lock()
     }
 }
 

@@ -8,10 +8,10 @@ mod rest;
 mod window;
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use indicatif::ProgressBar;
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use tombolo_bodies::backlog::BacklogEntryBody;
 
 pub(super) use self::rest::RestPacer;
@@ -67,8 +67,7 @@ impl Pacer {
             match window.next_step(Instant::now(), bytes as u64) {
                 Step::Send(write) => return Ok(Some(WritePermit { pacer: self, write })),
                 Step::Wait => {
-                    let woken = self.changed.wait_timeout(window, POLL_INTERVAL);
-                    window = woken.unwrap_or_else(PoisonError::into_inner).0;
+                    self.changed.wait_for(&mut window, POLL_INTERVAL);
                 }
                 Step::Poll(poll) => {
                     drop(window);
@@ -86,7 +85,7 @@ impl Pacer {
     }
 
     fn window(&self) -> MutexGuard<'_, SendWindow> {
-        self.window.lock().unwrap_or_else(PoisonError::into_inner)
+        self.window.lock()
     }
 }
 

@@ -3,8 +3,8 @@
 use std::io::{self, Write as _};
 use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use tombolo_simulation::{Coverage, HuntResult, Mutant, Scenario, direct, hunt_mutant};
 
 use super::{brief, cores, count_bar};
@@ -70,14 +70,14 @@ fn find_mutants(arguments: &Simulate, seeds: &Range<u64>) -> Vec<(Mutant, HuntRe
             scope.spawn(|| {
                 while let Some(mutant) = Mutant::ALL.get(next.fetch_add(1, Ordering::Relaxed)) {
                     let found = (*mutant, hunt_mutant(*mutant, seeds.clone()));
-                    caught.lock().unwrap_or_else(PoisonError::into_inner).push(found);
+                    caught.lock().push(found);
                     bar.inc(1);
                 }
             });
         }
     });
     bar.finish_and_clear();
-    let mut caught = caught.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let mut caught = caught.into_inner();
     caught.sort_by_key(|(mutant, _)| *mutant);
     caught
 }

@@ -1,8 +1,9 @@
 //! Wires the parts that quorum and leader-follower tables need.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures_util::future::join;
+use parking_lot::Mutex;
 use tombolo_causality::CollectFew as _;
 use tombolo_protocol::Probe;
 use tombolo_storage::disk::Disk;

@@ -6,8 +6,9 @@
 use core::pin::pin;
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tombolo_agreement::{PACKET_BYTES_MAX, Packet, REGIONS_MAX, Status};
@@ -82,12 +83,8 @@ impl Transport {
         }
     }
 
-    fn connections(&self) -> MutexGuard<'_, AgreementConnections> {
-        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn witnesses(&self) -> Vec<RegionId> {
-        self.connections().witnesses.keys().copied().collect()
+        self.connections.lock().witnesses.keys().copied().collect()
     }
 
     /// Replaces the witness of a space. The former one keeps its connection for as long as it has a vote.
@@ -95,27 +92,28 @@ impl Transport {
         let other = witness.filter(|(name, _)| *name != self.own.region);
         let endpoint = other
             .map(|(name, address)| (*name, self.links.endpoint(address.host(), address.port())));
-        self.connections().witnesses = endpoint.into_iter().collect_few();
+        self.connections.lock().witnesses = endpoint.into_iter().collect_few();
     }
 
     pub(super) fn connected(&self) -> BTreeSet<RegionId> {
-        self.connections().outboxes.keys().map(|(peer, _)| *peer).collect_few()
+        self.connections.lock().outboxes.keys().map(|(peer, _)| *peer).collect_few()
     }
 
     /// Returns each witness with its protocol, if it has been heard.
     pub(crate) fn witness_protocols(&self) -> Vec<(RegionId, Option<u8>)> {
-        let AgreementConnections { witnesses, witness_protocols: heard, .. } = &*self.connections();
+        let AgreementConnections { witnesses, witness_protocols: heard, .. } =
+            &*self.connections.lock();
         witnesses.keys().map(|witness| (*witness, heard.get(witness).copied())).collect()
     }
 
     /// Keeps no new connection with a region that cannot read what `gate` allows.
     pub(super) fn set_gate(&self, gate: Gate) {
-        self.connections().gate = gate;
+        self.connections.lock().gate = gate;
     }
 
     /// Records the protocol of a handshake if `peer` is a witness. Warns once of a release that is too old.
     pub(crate) fn record_witness(&self, peer: RegionId, protocol: u8) {
-        let mut connections = self.connections();
+        let mut connections = self.connections.lock();
         if !connections.witnesses.contains_key(&peer) {
             return;
         }
@@ -127,7 +125,7 @@ impl Transport {
 
     /// Returns true if `peer` runs, but with a release that is too old to connect.
     pub(crate) fn is_too_old(&self, peer: RegionId) -> bool {
-        self.connections().too_old.contains(&peer)
+        self.connections.lock().too_old.contains(&peer)
     }
 
     /// Returns true if no further region may connect.
@@ -139,12 +137,12 @@ impl Transport {
     /// member must still hand over its vote.
     pub(crate) fn may_vote(&self, peer: RegionId) -> bool {
         self.is_witness
-            || self.connections().witnesses.contains_key(&peer)
+            || self.connections.lock().witnesses.contains_key(&peer)
             || self.status.borrow().voters().contains(&peer)
     }
 
     pub(super) fn send(&self, peer: RegionId, packet: Packet) {
-        let connections = self.connections();
+        let connections = self.connections.lock();
         let outbox = connections.outboxes.iter().find(|((to, _), _)| *to == peer);
         if outbox.is_none_or(|(_, outbox)| outbox.try_send(Box::new(packet)).is_err()) {
             tracing::debug!(%peer, "dropped a Raft message: the peer is disconnected or slow");
@@ -158,10 +156,10 @@ impl Transport {
         let links = self.links.all();
         let connected = self.connected();
         let members = links.iter().filter(|link| !link.is_closed());
-        let witnesses = self.connections().witnesses.clone();
+        let witnesses = self.connections.lock().witnesses.clone();
         let all = members.map(|link| (&link.peer, &link.endpoint)).chain(&witnesses);
         for (peer, endpoint) in all.filter(|(peer, _)| !connected.contains(peer)) {
-            if self.connections().dialled.insert(*peer) {
+            if self.connections.lock().dialled.insert(*peer) {
                 spawn(Arc::clone(self).dial(*peer, endpoint.clone()));
             }
         }
@@ -171,16 +169,16 @@ impl Transport {
         let pause = sleep(self.silence_max / 2);
         let (Ok(reason) | Err(reason)) = self.connect(peer, &endpoint).await;
         if let ConnectionError::TooOld(too_old) = &reason {
-            self.connections().too_old.insert(peer);
+            self.connections.lock().too_old.insert(peer);
             self.record_witness(peer, too_old.protocol);
             // The peer runs, but sends no packet that would cancel its loss. Only a stopped driver takes no input.
             self.inputs.send(AgreementInput::WithdrawLoss(peer)).await.ok();
         } else {
-            self.connections().too_old.remove(&peer);
+            self.connections.lock().too_old.remove(&peer);
         }
         tracing::debug!(%peer, %reason, "Raft connection closed");
         pause.await;
-        self.connections().dialled.remove(&peer);
+        self.connections.lock().dialled.remove(&peer);
     }
 
     /// Dials `peer` and runs the connection. Returns the reason why it ended: `Err` before it ran.
@@ -196,7 +194,7 @@ impl Transport {
             link.health().protocol = Some(welcome.protocol);
         }
         self.record_witness(peer, welcome.protocol);
-        Protocols::require(peer, welcome.protocol, self.connections().gate)?;
+        Protocols::require(peer, welcome.protocol, self.connections.lock().gate)?;
         let outdated = writer.outdated();
         let mut running = pin!(self.run_connection(peer, self.own.region, reader, writer));
         tokio::select! {
@@ -248,13 +246,13 @@ impl Transport {
         writer: FrameWriter,
     ) -> ConnectionError {
         let (outbox, packets) = mpsc::channel(OUTBOX_PACKETS_MAX);
-        self.connections().outboxes.insert((peer, dialler), outbox);
+        self.connections.lock().outboxes.insert((peer, dialler), outbox);
         let ended = tokio::select! {
             biased;
             ended = self.write(peer, writer, packets) => ended,
             ended = self.read(peer, reader) => ended,
         };
-        self.connections().outboxes.retain(|_, outbox| !outbox.is_closed());
+        self.connections.lock().outboxes.retain(|_, outbox| !outbox.is_closed());
         let sent = self.send_to_driver(AgreementInput::Connections).await;
         sent.and(ended).err().unwrap_or(ConnectionError::Replaced)
     }

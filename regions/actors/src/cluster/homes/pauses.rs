@@ -1,9 +1,10 @@
 //! A region notes since when each table has been without a serving home, so that the doctor can name a stalled takeover.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tombolo_causality::CollectFew as _;
 use tombolo_replication::{Catalog, TableDefinition, TableId};
 
@@ -24,7 +25,7 @@ impl Pauses {
     }
 
     fn locked(&self) -> MutexGuard<'_, BTreeMap<TableId, u64>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

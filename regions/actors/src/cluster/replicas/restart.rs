@@ -12,7 +12,7 @@
 //! that kept running, or that has caught up with that member, ends the wait.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
@@ -29,7 +29,7 @@ const AWAITS: &str = "awaits";
 impl Replicas {
     /// Returns the peers that this region still awaits.
     pub(crate) fn awaited(&self) -> BTreeSet<RegionId> {
-        self.lock_awaited().clone()
+        self.awaited.lock().clone()
     }
 
     /// Ends the wait for each peer as soon as that is due.
@@ -41,7 +41,7 @@ impl Replicas {
             }
         };
         if timeout(AWAITED_FOR, caught_up).await.is_err() {
-            self.lock_awaited().clear();
+            self.awaited.lock().clear();
         }
     }
 
@@ -58,16 +58,12 @@ impl Replicas {
             !self.views.load().vector().descends(goal)
         });
         let is_any_left = !awaited.is_empty();
-        *self.lock_awaited() = awaited;
+        *self.awaited.lock() = awaited;
         is_any_left
     }
 
     pub(super) fn awaited_headers(&self) -> impl Iterator<Item = (String, String)> {
         self.awaited().into_iter().map(|peer| (AWAITS.to_owned(), peer.to_string()))
-    }
-
-    fn lock_awaited(&self) -> MutexGuard<'_, BTreeSet<RegionId>> {
-        self.awaited.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

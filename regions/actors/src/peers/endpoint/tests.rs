@@ -1,7 +1,8 @@
 //! Tests look-ups and the order of addresses, with a resolver that the test answers.
 
-use std::sync::{Mutex, mpsc};
+use std::sync::mpsc;
 
+use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::Purpose;
@@ -19,7 +20,7 @@ type Answer = io::Result<Vec<SocketAddr>>;
 fn endpoint() -> (PeerEndpoint, mpsc::Sender<Answer>) {
     let (answers, receiver) = mpsc::channel();
     let receiver = Mutex::new(receiver);
-    let resolver = move |_: &str, _| receiver.lock().unwrap().recv().map_err(io::Error::other)?;
+    let resolver = move |_: &str, _| receiver.lock().recv().map_err(io::Error::other)?;
     let tls = Links::plain(region()).tls;
     (PeerEndpoint::with_resolver("peer.test", 1, tls, Arc::new(resolver)), answers)
 }

@@ -3,8 +3,7 @@
 //! The replication actor runs its own breaker and reports here. Its heartbeats detect silence for all three
 //! paths, so the request breakers open even while no request is sent.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
+use parking_lot::Mutex;
 use tombolo_causality::RegionId;
 use tombolo_protocol::{Probe, RefusalCode, TokenRequest};
 use tombolo_replication::circuit_breaker::{
@@ -78,14 +77,14 @@ impl Breakers {
 
     /// Returns the reason why the breaker of `path` refuses requests, or `None` if it admits them.
     pub(crate) fn reason(&self, path: RequestPath) -> Option<String> {
-        let (breaker, _) = &*lock(&self.requests[path as usize]);
+        let (breaker, _) = &*self.requests[path as usize].lock();
         breaker.fault().map(|fault| fault.reason.clone())
     }
 
     /// Applies an event to the breaker of `path` and records the result.
     pub(crate) fn update(&self, path: RequestPath, event: impl FnOnce(&mut RequestBreaker)) {
         let fault = {
-            let (breaker, history) = &mut *lock(&self.requests[path as usize]);
+            let (breaker, history) = &mut *self.requests[path as usize].lock();
             event(breaker);
             if !history.record(wall_ms(), breaker.fault()) {
                 return;
@@ -120,7 +119,7 @@ impl Breakers {
     }
 
     fn record_link(&self, fault: Option<&BreakerFault>) {
-        lock(&self.replication).record(wall_ms(), fault);
+        self.replication.lock().record(wall_ms(), fault);
         let cause = fault.map(|fault| fault.cause);
         self.outage.send_if_modified(|outage| core::mem::replace(outage, cause) != cause);
     }
@@ -133,10 +132,10 @@ impl Breakers {
     /// All three breakers, given the `state` of the replication breaker.
     pub(crate) fn status(&self, state: BreakerState) -> [BreakerStatus; 3] {
         let [forwarding, quorum] = RequestPath::ALL.map(|path| {
-            let (breaker, history) = &*lock(&self.requests[path as usize]);
+            let (breaker, history) = &*self.requests[path as usize].lock();
             BreakerStatus { path: path.name(), state: breaker.state(), history: history.clone() }
         });
-        let history = lock(&self.replication).clone();
+        let history = self.replication.lock().clone();
         [BreakerStatus { path: "replication", state, history }, forwarding, quorum]
     }
 }
@@ -151,8 +150,4 @@ impl From<&ConnectionError> for BreakerFault {
         };
         Self::new(cause, &error.to_string())
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

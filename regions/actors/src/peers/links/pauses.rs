@@ -1,7 +1,5 @@
 //! Pauses are stored before they take effect, so an acknowledged pause survives a restart.
 
-use std::sync::PoisonError;
-
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{PausedLinks, StorageError};
 
@@ -15,7 +13,7 @@ impl Links {
         paused: bool,
         disk: &dyn Disk,
     ) -> Result<(), StorageError> {
-        let _file = self.pause_file.lock().unwrap_or_else(PoisonError::into_inner);
+        let _file = self.pause_file.lock();
         let links = self.all().into_iter();
         let links = links.filter(|it| if it.peer == link.peer { paused } else { it.is_paused() });
         PausedLinks(links.map(|it| it.peer).collect()).write(disk)?;

@@ -1,7 +1,8 @@
 //! The recipient and its replay share the spool through this handle, which keeps file access off their thread.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{DiskSpace, Spool};
 
@@ -41,7 +42,7 @@ impl SharedSpool {
     ) -> Result<T, Stopped> {
         let Self { spool, status } = self.clone();
         let done = host::blocking(move || {
-            let mut spool = spool.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut spool = spool.lock();
             let output = work(&mut spool);
             status.set_spool_bytes(spool.bytes());
             output

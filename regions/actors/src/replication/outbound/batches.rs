@@ -10,9 +10,10 @@
 mod tests;
 
 use core::time::Duration;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_protocol::{BaseVector, BatchFrame, EncodeError, Frame, Protocols};
@@ -88,7 +89,7 @@ impl BatchPacker {
 
     /// Returns the last change of the shared batch, if that was packed just now.
     pub(super) fn fresh_end(&self) -> Option<u64> {
-        let state = self.state();
+        let state = self.state.lock();
         let shared = state.shared.as_ref().filter(|shared| shared.packed_at.elapsed() < FRESH)?;
         Some(shared.batch.extent.last)
     }
@@ -120,20 +121,20 @@ impl BatchPacker {
     fn may_share(&self, wanted: BatchRequest) -> bool {
         wanted.origin == self.own
             && wanted.protocol >= Protocols::WITH_BASE_VECTORS
-            && self.state().shared.as_ref().is_none_or(|shared| shared.after <= wanted.after)
+            && self.state.lock().shared.as_ref().is_none_or(|shared| shared.after <= wanted.after)
     }
 
     fn shared(&self, wanted: BatchRequest) -> Option<SharedBatch> {
         let fits = |shared: &&SharedBatch| {
             shared.after == wanted.after && shared.batch.extent.last <= wanted.up_to
         };
-        self.may_share(wanted).then(|| self.state().shared.as_ref().filter(fits).cloned())?
+        self.may_share(wanted).then(|| self.state.lock().shared.as_ref().filter(fits).cloned())?
     }
 
     /// Keeps `batch` if it reaches further than the shared one. An oversized change is not kept.
     fn share(&self, wanted: BatchRequest, batch: &Arc<PackedBatch>, cursor: Option<LogCursor>) {
         let BatchExtent { last, bytes } = batch.extent;
-        let shared = &mut self.state().shared;
+        let shared = &mut self.state.lock().shared;
         if wanted.origin == self.own
             && batch.base.is_some()
             && bytes <= self.batch_bytes
@@ -167,16 +168,12 @@ impl BatchPacker {
     }
 
     fn base(&self, applied: &VersionVector) -> Result<Arc<BaseVector>, EncodeError> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if state.base.vector().len() != applied.len() {
             // A peer never returns to an earlier base, so the shared batch goes with it.
             *state =
                 PackerState { base: Arc::new(BaseVector::new(applied.clone())?), shared: None };
         }
         Ok(Arc::clone(&state.base))
-    }
-
-    fn state(&self) -> MutexGuard<'_, PackerState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

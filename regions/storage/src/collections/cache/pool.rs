@@ -2,7 +2,9 @@
 //!
 //! Each has a cache of the full size. When one grows, the fullest gives up idle items until all fit that size together.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::CollectionCache;
 
@@ -57,6 +59,6 @@ impl CachePool {
     }
 
     fn lock(&self) -> MutexGuard<'_, Vec<Weak<CollectionCache>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

@@ -7,7 +7,9 @@
 use core::time::Duration;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::WriteBufferOptions;
 use super::write_buffer::{BufferRead, FlushBatch, WriteBuffer};
@@ -73,13 +75,13 @@ impl BufferedFile {
     }
 
     pub(super) fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        let found = lock(&self.buffer).read(offset, out);
+        let found = self.buffer.lock().read(offset, out);
         match found {
             BufferRead::Hit => return Ok(()),
             BufferRead::Miss => {}
             BufferRead::Partial => {
                 self.sync()?;
-                if lock(&self.buffer).read(offset, out) == BufferRead::Partial {
+                if self.buffer.lock().read(offset, out) == BufferRead::Partial {
                     return Err(io::ErrorKind::StorageFull.into());
                 }
             }
@@ -90,7 +92,7 @@ impl BufferedFile {
     /// Buffers a write. If that overfills the buffer, waits for a flush unless the disk is stalled.
     pub(super) fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
         self.check()?;
-        let mut buffer = lock(&self.buffer);
+        let mut buffer = self.buffer.lock();
         buffer.put(offset, bytes);
         let buffered_bytes = buffer.bytes();
         if buffered_bytes > self.capacity_bytes / 2 {
@@ -104,24 +106,22 @@ impl BufferedFile {
             return Ok(());
         }
         drop(buffer);
-        self.flush_batch(&lock(&self.writing)).map(drop)
+        self.flush_batch(&self.writing.lock()).map(drop)
     }
 
-    fn wait_for_thread(&self, buffer: MutexGuard<'_, WriteBuffer>) {
+    fn wait_for_thread(&self, mut buffer: MutexGuard<'_, WriteBuffer>) {
         let waits = |buffer: &mut WriteBuffer| {
             buffer.bytes() > self.capacity_bytes && !self.is_stalled.load(Ordering::Relaxed)
         };
-        let waited = self.flushed.wait_timeout_while(buffer, STALLED_AFTER, waits);
-        let (_buffer, waited) = waited.unwrap_or_else(PoisonError::into_inner);
-        if waited.timed_out() {
+        if self.flushed.wait_while_for(&mut buffer, waits, STALLED_AFTER).timed_out() {
             self.is_stalled.store(true, Ordering::Relaxed);
         }
     }
 
     /// Flushes until the buffer is within its capacity. Blocks on the disk, so redb must hold no lock.
     pub(super) fn flush_excess(&self) -> io::Result<()> {
-        while lock(&self.buffer).bytes() > self.capacity_bytes {
-            if !self.flush_batch(&lock(&self.writing))? {
+        while self.buffer.lock().bytes() > self.capacity_bytes {
+            if !self.flush_batch(&self.writing.lock())? {
                 break;
             }
         }
@@ -130,14 +130,14 @@ impl BufferedFile {
 
     pub(super) fn set_len(&self, len_bytes: u64) -> io::Result<()> {
         self.check()?;
-        let _writing = lock(&self.writing);
-        lock(&self.buffer).discard(len_bytes, u64::MAX);
+        let _writing = self.writing.lock();
+        self.buffer.lock().discard(len_bytes, u64::MAX);
         self.file.set_len(len_bytes)
     }
 
     /// Flushes the buffer and makes the file's content and length durable.
     pub(super) fn sync(&self) -> io::Result<()> {
-        let writing = lock(&self.writing);
+        let writing = self.writing.lock();
         let mut batches = 0;
         while self.flush_batch(&writing)? {
             batches += 1;
@@ -149,22 +149,22 @@ impl BufferedFile {
     /// Flushes a batch whenever the buffer is more than half full, until [`Self::stop`] or an error.
     pub(super) fn run_writer(&self) -> io::Result<()> {
         loop {
-            let mut buffer = lock(&self.buffer);
+            let mut buffer = self.buffer.lock();
             while buffer.bytes() <= self.capacity_bytes / 2
                 && !self.is_stopped.load(Ordering::Relaxed)
             {
-                buffer = self.changed.wait(buffer).unwrap_or_else(PoisonError::into_inner);
+                self.changed.wait(&mut buffer);
             }
             drop(buffer);
             if self.is_stopped.load(Ordering::Relaxed) {
                 return Ok(());
             }
-            self.flush_batch(&lock(&self.writing))?;
+            self.flush_batch(&self.writing.lock())?;
         }
     }
 
     pub(super) fn stop(&self) {
-        let _buffer = lock(&self.buffer);
+        let _buffer = self.buffer.lock();
         self.is_stopped.store(true, Ordering::Relaxed);
         self.changed.notify_all();
     }
@@ -173,14 +173,14 @@ impl BufferedFile {
     /// memory.
     fn flush_batch(&self, _writing: &MutexGuard<'_, ()>) -> io::Result<bool> {
         self.check()?;
-        let Some(batch) = lock(&self.buffer).take_batch(BATCH_BYTES) else { return Ok(false) };
+        let Some(batch) = self.buffer.lock().take_batch(BATCH_BYTES) else { return Ok(false) };
         let is_written = self.guarded_io(|file| match write_coalesced(file, &batch) {
             Err(error) if is_full(&error) && self.tolerates_full_disk.load(Ordering::Acquire) => {
                 Ok(false)
             }
             written => written.and_then(|()| file.sync_data()).map(|()| true),
         })?;
-        let mut buffer = lock(&self.buffer);
+        let mut buffer = self.buffer.lock();
         if is_written {
             buffer.complete_batch();
             self.is_stalled.store(false, Ordering::Relaxed);
@@ -232,9 +232,4 @@ fn write_coalesced(file: &dyn DiskFile, batch: &FlushBatch) -> io::Result<()> {
         run.extend_from_slice(extent);
     }
     file.write_all_at(&run, at)
-}
-
-/// Ignores lock poisoning: [`PoisonOnDrop`] records any I/O that a panic interrupts.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

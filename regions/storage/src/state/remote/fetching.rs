@@ -4,8 +4,9 @@
 
 use core::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::{Mutex, MutexGuard};
 use tombolo_datatypes::ItemState;
 
 use super::cache::{CachedRow, ENTRY_BYTES, RowCache};
@@ -63,17 +64,13 @@ impl Fetcher {
     }
 
     pub(super) fn cache(&self) -> MutexGuard<'_, RowCache> {
-        lock(&self.cache)
+        self.cache.lock()
     }
 
     pub(super) fn count_read(&self) {
         let reads = if may_block() { &self.background_reads } else { &self.inline_reads };
         reads.fetch_add(1, Ordering::Relaxed);
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl RemoteSnapshot {
@@ -97,13 +94,13 @@ impl RemoteSnapshot {
             return Ok(row);
         }
         let result = {
-            let mut gathering = lock(&self.fetcher.gathering);
+            let mut gathering = self.fetcher.gathering.lock();
             gathering.keys.push(key.into());
             Arc::clone(&gathering.result)
         };
         let fetch = || {
-            let _turn = lock(&self.fetcher.turn);
-            let SharedFetch { keys, .. } = core::mem::take(&mut *lock(&self.fetcher.gathering));
+            let _turn = self.fetcher.turn.lock();
+            let SharedFetch { keys, .. } = core::mem::take(&mut *self.fetcher.gathering.lock());
             self.fetch(&keys)
         };
         result.get_or_init(fetch).clone()?;

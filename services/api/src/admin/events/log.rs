@@ -3,8 +3,8 @@
 //! Each kind has its own limit, so a flapping link pushes out no failover.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use tombolo_bodies::events::EventBody;
 use tombolo_causality::RegionId;
 
@@ -91,7 +91,7 @@ impl EventLog {
     }
 
     pub(crate) fn record(&self, now_ms: u64, events: impl IntoIterator<Item = ClusterEvent>) {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.kept.lock();
         for ClusterEvent { kind, severity, message } in events {
             // Ids must ascend, also after the clock was set back.
             kept.latest_us = (kept.latest_us + 1).max(now_ms * 1_000);
@@ -113,7 +113,7 @@ impl EventLog {
         cursor: Option<&str>,
         limit: usize,
     ) -> Vec<EventBody> {
-        let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let kept = self.kept.lock();
         let is_before = |entry: &&EventBody| cursor.is_none_or(|cursor| entry.id.as_str() < cursor);
         let kinds = EventKind::ALL.into_iter().filter(|it| kind.is_none_or(|kind| kind == *it));
         kinds

@@ -4,9 +4,10 @@
 //! reads the journal by itself.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 use tombolo_causality::VersionVector;
@@ -62,7 +63,7 @@ pub(super) enum NextChanges {
 impl FeedTail {
     /// Joins the tail, and starts its task if this is the only stream.
     pub(super) fn join(&self, region: &Region) -> TailReader {
-        let mut slot = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut slot = self.0.lock();
         let running = slot.upgrade().unwrap_or_else(|| {
             let sizes = region.process().cache_sizes(region.settings());
             let cache_bytes = sizes.small_bytes.min(TAIL_BYTES_MAX);

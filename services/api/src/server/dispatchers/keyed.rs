@@ -11,11 +11,12 @@
 
 use core::pin::pin;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use actix_web::HttpResponse;
 use actix_web::dev::Payload;
 use actix_web::http::StatusCode;
+use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 use tombolo_causality::RegionId;
 use tombolo_region::memory::Purpose;
@@ -45,7 +46,7 @@ pub(super) struct NoteCopies(Mutex<BTreeMap<SpaceId, (u64, ReadNotes)>>);
 
 impl NoteCopies {
     fn of(&self, space: SpaceId, since: u64) -> ReadNotes {
-        let mut copies = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut copies = self.0.lock();
         let copy = copies.entry(space).or_default();
         if copy.0 < since {
             *copy = (since, ReadNotes::default());

@@ -4,9 +4,10 @@
 
 use core::sync::atomic::Ordering;
 use core::time::Duration;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use futures_util::future::select_all;
+use parking_lot::Mutex;
 use tokio::task::spawn_local;
 use tombolo_replication::space::Space;
 
@@ -55,7 +56,7 @@ impl Members {
     /// Returns the members that are listed as serving, and begins to probe new ones.
     fn of(&self, space: &Space) -> Vec<Arc<Member>> {
         let known = self.tunnels.process.spaces.get();
-        let mut probed = self.probed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut probed = self.probed.lock();
         let mut members = Vec::new();
         for region in space.serving() {
             let Some(address) = known.addresses.get(&region) else { continue };

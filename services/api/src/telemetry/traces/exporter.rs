@@ -4,9 +4,9 @@
 //! The exporter of `opentelemetry-otlp` does not report a partial success to its caller.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
 use opentelemetry_proto::tonic::collector::trace::v1::{
@@ -16,6 +16,7 @@ use opentelemetry_proto::transform::common::tonic::ResourceAttributesWithSchema;
 use opentelemetry_proto::transform::trace::tonic::group_spans_by_resource_and_scope;
 use opentelemetry_sdk::error::{OTelSdkError, OTelSdkResult};
 use opentelemetry_sdk::trace::{SpanData, SpanExporter};
+use parking_lot::Mutex;
 use prost::Message as _;
 use tombolo_tls::TlsError;
 use ureq::Agent;
@@ -107,7 +108,7 @@ impl Exporter {
 
     /// Posts `message` until the collector takes it or refuses it for good, or the time is up.
     fn deliver(&self, message: &[u8]) -> Result<(), ExportError> {
-        let (backoff, stopped) = &mut *self.pauses.lock().unwrap_or_else(PoisonError::into_inner);
+        let (backoff, stopped) = &mut *self.pauses.lock();
         let mut pause = backoff.remaining(Instant::now());
         let mut left = self.export_timeout;
         let deadline = Instant::now() + pause + left;

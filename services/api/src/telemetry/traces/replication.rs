@@ -3,12 +3,13 @@
 //! An `apply` is a trace of its own with a link to the write, because it may come hours later.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 
 use opentelemetry::trace::{Link, Span as _, SpanBuilder, SpanKind};
 use opentelemetry::{Context, KeyValue};
 use opentelemetry_sdk::trace::SdkTracer;
+use parking_lot::{Mutex, MutexGuard};
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_region::{Applied, Authored, Observer};
 
@@ -36,7 +37,7 @@ impl ReplicationSpans {
     }
 
     fn unacknowledged(&self) -> MutexGuard<'_, Unacknowledged> {
-        self.unacknowledged.lock().unwrap_or_else(PoisonError::into_inner)
+        self.unacknowledged.lock()
     }
 }
 

@@ -4,13 +4,14 @@ mod providers;
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, UNIX_EPOCH};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING as ES256, EcdsaKeyPair, KeyPair as _};
 use serde_json::{Value, json};
@@ -70,7 +71,7 @@ fn publish(published: String) -> (KeySource, Arc<Mutex<String>>) {
     thread::spawn(move || {
         for mut stream in listener.incoming().flatten() {
             BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
-            let text = served.lock().unwrap().clone();
+            let text = served.lock().clone();
             let head = if text.starts_with("HTTP") {
                 ""
             } else {
@@ -155,7 +156,7 @@ async fn a_provider_may_come_up_late_and_rotate_its_keys() {
     let new = SigningKey::new("new");
     assert_eq!(list(&old).await.refusal(), refused(503, "jwks_unavailable"));
     for key in [&old, &new] {
-        *published.lock().unwrap() = key.jwks();
+        *published.lock() = key.jwks();
         // A reading that began earlier may fail the first request.
         assert!(list(key).await.status == 200 || list(key).await.status == 200);
     }
@@ -170,7 +171,7 @@ async fn a_jwt_of_a_withdrawn_key_does_nothing_more_on_its_connections() {
     let (secured, published) = start_with(old.jwks(), |it| offer_tls(it, &authority)).await;
     let jwt = old.sign(&json!({}));
     let sets = secured.use_on_connections(&authority, &jwt).await.unwrap();
-    *published.lock().unwrap() = new.jwks();
+    *published.lock() = new.jwks();
     // A JWT of the new key makes the region read the keys again.
     let other = secured.anonymous().bearing(&new.sign(&json!({})));
     assert_eq!(other.get("/v1/tables").await.status, 200);
@@ -223,7 +224,7 @@ async fn a_jwt_of_a_new_key_gets_503_while_the_set_cannot_be_read() {
         let list = async |jwt: &str| secured.anonymous().bearing(jwt).get("/v1/tables").await;
         assert_eq!(list(&old.sign(&json!({}))).await.status, 200);
 
-        answer.clone_into(&mut published.lock().unwrap());
+        answer.clone_into(&mut published.lock());
         let new =
             [json!({}), json!({"kid": null})].map(|changes| SigningKey::new("new").sign(&changes));
         for reply in join_all(new.iter().map(|jwt| list(jwt))).await {

@@ -4,11 +4,12 @@
 //! [`ArchiveProgress`] is never held during I/O.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use anyhow::Context as _;
+use parking_lot::{Mutex, MutexGuard};
 use tombolo_region::Region;
 use tombolo_storage::backup::archive::{Archive, ArchiveError, ArchiveGap, PieceName};
 use tombolo_storage::backup::{MANIFEST_FILE, STATE_FILE, is_in_future};
@@ -16,7 +17,7 @@ use tombolo_storage::disk::{Disk, DiskOpenError, RealDisk};
 use tombolo_storage::journal::JournalPosition;
 
 use super::upload::UploadedPieces;
-use super::{PIECES_PER_LISTING, lock, range};
+use super::{PIECES_PER_LISTING, range};
 use crate::backups::pieces::list_directory;
 
 /// The time for which the last holder of the lease may keep the folder locked. A frozen one never releases it.
@@ -126,12 +127,12 @@ impl OpenArchive {
     }
 
     pub(super) fn progress(&self) -> MutexGuard<'_, ArchiveProgress> {
-        lock(&self.progress)
+        self.progress.lock()
     }
 
     /// Takes over the archive that a new backup has begun.
     pub(super) fn begin(&self, disk: Arc<dyn Disk>, archive: Archive) {
-        let mut writer = lock(&self.writer);
+        let mut writer = self.writer.lock();
         let mut progress = self.progress();
         if progress.phase == ArchivePhase::Beginning {
             progress.phase = ArchivePhase::Running;
@@ -143,7 +144,7 @@ impl OpenArchive {
 
     /// Adds the changes since the last piece. A gap is no error: it ends the archive.
     pub(super) fn add_piece(&self, region: &Region) -> anyhow::Result<()> {
-        let mut writer = lock(&self.writer);
+        let mut writer = self.writer.lock();
         let is_running = self.progress().phase == ArchivePhase::Running;
         let added = if is_running { self.write(&mut writer, region) } else { Ok(()) };
         drop(writer);
@@ -249,13 +250,13 @@ impl OpenArchive {
 
     /// Waits until a closed archive's folder is unlocked, so that it can be removed.
     pub(super) fn await_unlocked(&self) {
-        *lock(&self.writer) = None;
+        *self.writer.lock() = None;
     }
 
     /// A writer that holds its lock now calls this too, once it is done.
     fn unlock_if_over(&self) {
         let is_live = self.progress().is_live();
-        if !is_live && let Ok(mut writer) = self.writer.try_lock() {
+        if !is_live && let Some(mut writer) = self.writer.try_lock() {
             *writer = None;
         }
     }

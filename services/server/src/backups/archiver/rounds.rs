@@ -15,7 +15,7 @@ use tombolo_settings::S3Url;
 use tombolo_storage::with_causes;
 
 use super::open_archive::{ArchivePhase, OpenArchive};
-use super::{Archiver, ArchiverState, lock, range};
+use super::{Archiver, ArchiverState, range};
 use crate::backups::Bucket;
 use crate::backups::background::detached;
 use crate::backups::client::StopSignal;
@@ -31,7 +31,7 @@ struct CloseOnDrop<'a>(&'a Archiver);
 impl Drop for CloseOnDrop<'_> {
     fn drop(&mut self) {
         self.0.close(|_| true);
-        *lock(&self.0.state) = ArchiverState::default();
+        *self.0.state.lock() = ArchiverState::default();
     }
 }
 
@@ -51,7 +51,7 @@ impl Archiver {
             return future::pending().await;
         }
         let _close = CloseOnDrop(self);
-        lock(&self.state).current_ms = region.data().clock_ms();
+        self.state.lock().current_ms = region.data().clock_ms();
         tokio::select! {
             never = self.keep_adding(region) => never,
             never = self.keep_uploading() => never,
@@ -99,7 +99,7 @@ impl Archiver {
         if let Err(error) = &added {
             tracing::error!(error = with_causes(&**error), "cannot write the archive");
         }
-        lock(&self.state).is_writing_failed = added.is_err();
+        self.state.lock().is_writing_failed = added.is_err();
         self.hold_journal(region);
         self.review();
         // The archive of a failed backup is closed instead, and must not cut short the pause before the retry.
@@ -116,7 +116,7 @@ impl Archiver {
 
     fn hold_journal(&self, region: &Region) {
         // A backup that begins after this lock picks a later view.
-        let state = lock(&self.state);
+        let state = self.state.lock();
         let Some(open) = &state.open else { return };
         let Some((_, now)) = region.maintenance().archive_point() else { return };
         let mut least = now.journal();
@@ -183,7 +183,7 @@ impl Archiver {
         if let Err(error) = uploaded {
             tracing::error!(error = with_causes(&**error), "cannot upload the archive");
         }
-        lock(&self.state).is_upload_failed = uploaded.is_err();
+        self.state.lock().is_upload_failed = uploaded.is_err();
         self.review();
     }
 
@@ -195,7 +195,7 @@ impl Archiver {
     }
 
     fn status(&self, now_ms: u64) -> ArchiveStatus {
-        let state = lock(&self.state);
+        let state = self.state.lock();
         let allowed = 2 * self.settings.archive_interval + STALL_GRACE;
         let is_failing =
             state.is_writing_failed || state.is_upload_failed || state.gaps.is_unrecorded;

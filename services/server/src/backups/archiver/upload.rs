@@ -12,8 +12,8 @@ use std::io::ErrorKind;
 use tombolo_storage::backup::archive::PieceName;
 use tombolo_storage::backup::{MANIFEST_FILE, STATE_FILE};
 
+use super::PIECES_PER_LISTING;
 use super::open_archive::{ArchivePhase, OpenArchive};
-use super::{PIECES_PER_LISTING, lock};
 use crate::backups::{Bucket, Repository as _, RetryTime};
 
 /// The number of pieces after which the backup below them is checked.
@@ -61,7 +61,7 @@ impl CheckSchedule {
 impl OpenArchive {
     /// Uploads the pieces that exist now. A gap is no error: it ends the archive.
     pub(super) fn upload(&self, bucket: &Bucket) -> anyhow::Result<()> {
-        let mut known = lock(&self.uploaded);
+        let mut known = self.uploaded.lock();
         if !self.is_uploading() {
             return Ok(());
         }

@@ -1,10 +1,10 @@
 //! Counts and reports the outcomes of a load.
 
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
-use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
 use indicatif::ProgressBar;
+use parking_lot::{Condvar, Mutex};
 use serde_json::{Map, Value, json};
 use tombolo_files::{FileItem, TextPosition};
 
@@ -74,7 +74,7 @@ impl LoadProgress {
 
     fn stop(&self, at: TextPosition) {
         self.is_stopped.store(true, Ordering::Relaxed);
-        let mut first = self.stopped_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut first = self.stopped_at.lock();
         if first.is_none_or(|first| (at.line, at.column) < (first.line, first.column)) {
             *first = Some(at);
         }
@@ -83,9 +83,9 @@ impl LoadProgress {
 
     /// Waits for `pause`, or until the load stops. Returns true if the load continues.
     pub(super) fn continues_after(&self, pause: Duration) -> bool {
-        let first = self.stopped_at.lock().unwrap_or_else(PoisonError::into_inner);
-        let waited = self.stop.wait_timeout_while(first, pause, |first| first.is_none());
-        waited.unwrap_or_else(PoisonError::into_inner).0.is_none()
+        let mut first = self.stopped_at.lock();
+        self.stop.wait_while_for(&mut first, |first| first.is_none(), pause);
+        first.is_none()
     }
 
     pub(super) fn wrote(&self, item: &FileItem, outcome: ItemOutcome) {
@@ -101,7 +101,7 @@ impl LoadProgress {
         };
         let before = counter.fetch_add(1, Ordering::Relaxed);
         if outcome == ItemOutcome::Skipped && before < REPORTED_MAX {
-            let mut keys = self.skipped_keys.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut keys = self.skipped_keys.lock();
             keys.push(plain(key));
         }
     }
@@ -172,7 +172,7 @@ impl LoadProgress {
         if skipped == 0 {
             return summary;
         }
-        let mut keys = self.skipped_keys.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let mut keys = self.skipped_keys.lock().clone();
         keys.sort_unstable();
         let more = if skipped > REPORTED_MAX { ", …" } else { "" };
         format!(
@@ -185,7 +185,7 @@ impl LoadProgress {
     pub(super) fn outcome(&self) -> Result<(), CliError> {
         let failed = &self.failed;
         let seen = &self.seen;
-        let stopped_at = *self.stopped_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let stopped_at = *self.stopped_at.lock();
         match self.code.load(Ordering::Relaxed) {
             0 if self.has_omissions.load(Ordering::Relaxed) => Err(CliError::LeftOut),
             0 => Ok(()),

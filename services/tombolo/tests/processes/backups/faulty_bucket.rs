@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::thread;
 
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine as _};
 use md5::{Digest as _, Md5};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::support::eventually;
 
@@ -63,7 +64,7 @@ impl FaultyBucket {
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, BucketState> {
-        self.state.lock().unwrap()
+        self.state.lock()
     }
 
     /// Fails the next requests whose heads have all words of `pattern`.
@@ -96,14 +97,14 @@ fn serve(mut socket: &TcpStream, state: &Mutex<BucketState>) -> io::Result<()> {
     }
     let mut body = vec![0; header(&head, "content-length").unwrap_or("0").parse().unwrap()];
     reader.read_exact(&mut body)?;
-    let fault = state.lock().unwrap().fault_of(&head);
+    let fault = state.lock().fault_of(&head);
     if let Some(S3Fault::After(pattern)) = fault {
-        eventually(pattern, || state.lock().unwrap().heads.iter().any(|it| fits(it, pattern)));
+        eventually(pattern, || state.lock().heads.iter().any(|it| fits(it, pattern)));
     }
     let mut answer = match fault {
         Some(S3Fault::Stall) => return reader.read_exact(&mut [0]),
         Some(S3Fault::Answer(status, code)) => refusal(status, code),
-        Some(S3Fault::Cut | S3Fault::After(_)) | None => state.lock().unwrap().perform(&head, body),
+        Some(S3Fault::Cut | S3Fault::After(_)) | None => state.lock().perform(&head, body),
     };
     if let Some(S3Fault::Cut) = fault {
         answer.pop();

@@ -1,11 +1,12 @@
 //! Concurrent clients contend for one key after the other, and record the responses.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tombolo_simulation::Random;
 use tombolo_simulation::timeline::{KeyAction, KeyTimeline, TimedCall, Value};
 
@@ -57,7 +58,7 @@ impl Clients {
     pub(super) fn wait_for_writes(&self, count: usize) {
         let since_us = self.record.now_us();
         eventually("writes are acknowledged", || {
-            let timelines = self.record.timelines.lock().unwrap();
+            let timelines = self.record.timelines.lock();
             let calls = timelines.values().flat_map(|timeline| &timeline.0);
             let writes = calls
                 .filter(|call| matches!(call.action, KeyAction::Write(_) | KeyAction::Swap(..)));
@@ -72,13 +73,13 @@ impl Clients {
         self.threads.drain(..).for_each(|thread| thread.join().unwrap());
         let record = &self.record;
         let mut client = region.client();
-        let keys: Vec<_> = record.timelines.lock().unwrap().keys().copied().collect();
+        let keys: Vec<_> = record.timelines.lock().keys().copied().collect();
         for key in keys {
             eventually("the key is read", || record.read(&mut client, key).is_some());
-            let timeline = &record.timelines.lock().unwrap()[&key];
+            let timeline = &record.timelines.lock()[&key];
             assert_eq!(timeline.check_linearizable(), Ok(()), "key {key}: {timeline:?}");
         }
-        record.failures.lock().unwrap().clone()
+        record.failures.lock().clone()
     }
 }
 
@@ -122,10 +123,7 @@ impl RegisterHistory {
                 Some((value, reply.header("etag").unwrap_or_default().to_owned()))
             }
             failure => {
-                self.failures
-                    .lock()
-                    .unwrap()
-                    .push(format!("GET: {:?}", failure.map(|reply| reply.text())));
+                self.failures.lock().push(format!("GET: {:?}", failure.map(|reply| reply.text())));
                 None
             }
         }
@@ -161,14 +159,11 @@ impl RegisterHistory {
             (Ok(503) | Err(HttpCallError::NotSent(_)), _) => {}
             _ => panic!("{action:?}: {reply:?}"),
         }
-        self.failures
-            .lock()
-            .unwrap()
-            .push(format!("{method}: {:?}", reply.map(|reply| reply.text())));
+        self.failures.lock().push(format!("{method}: {:?}", reply.map(|reply| reply.text())));
     }
 
     fn note(&self, key: u64, action: KeyAction, began_us: u64, ended_us: Option<u64>) {
-        self.timelines.lock().unwrap().entry(key).or_default().0.push(TimedCall {
+        self.timelines.lock().entry(key).or_default().0.push(TimedCall {
             action,
             began_us,
             ended_us,

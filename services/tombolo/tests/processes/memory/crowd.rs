@@ -3,10 +3,11 @@
 //!
 //! By default the crowd sends every kind once. With `TOMBOLO_EACH_KIND=1`, all its clients then send each kind together.
 
-use std::sync::{Barrier, Mutex};
+use std::sync::Barrier;
 use std::thread;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde_json::json;
 
 use super::largest::{self, RequestKind};
@@ -65,12 +66,12 @@ fn send_together(region: &LocalRegion, kind: &RequestKind, first_id: usize) {
                 let request = (kind.build)(id);
                 start.wait();
                 if let Err(refusal) = request.send(region, kind.name) {
-                    refusals.lock().unwrap().push(refusal);
+                    refusals.lock().push(refusal);
                 }
             });
         }
     });
-    let refusals = refusals.lock().unwrap();
+    let refusals = refusals.lock();
     assert!(refusals.len() < CLIENTS, "{}: {refusals:?}", kind.name);
 }
 

@@ -2,9 +2,9 @@
 
 use std::fs::File;
 use std::io::BufWriter;
-use std::sync::{Condvar, Mutex, MutexGuard};
 use std::time::Instant;
 
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use tombolo_causality::RegionId;
 use tombolo_simulation::history::{ClientHistory, HistoryEvent, Moment, Operation};
 
@@ -45,12 +45,12 @@ impl Recorder {
 
     /// Returns the start moment of an operation.
     pub(crate) fn begin(&self) -> Moment {
-        self.moment(&mut self.record.lock().unwrap())
+        self.moment(&mut self.record.lock())
     }
 
     /// Records an operation that ends now.
     pub(crate) fn end(&self, operation: Operation) {
-        let mut record = self.record.lock().unwrap();
+        let mut record = self.record.lock();
         let ended = self.moment(&mut record);
         record.operations += 1;
         record.history.events.push(HistoryEvent::Operation(Operation { ended, ..operation }));
@@ -59,7 +59,7 @@ impl Recorder {
 
     /// Records that a region will start on a directory that may have lost writes. Returns the moment.
     pub(crate) fn record_rollback(&self, region: RegionId) -> u64 {
-        let mut record = self.record.lock().unwrap();
+        let mut record = self.record.lock();
         let at = self.moment(&mut record).order;
         record.history.events.push(HistoryEvent::Forgot { region, at });
         at
@@ -67,17 +67,16 @@ impl Recorder {
 
     /// Records that writes have stopped and all regions have converged.
     pub(crate) fn record_convergence(&self) {
-        let mut record = self.record.lock().unwrap();
+        let mut record = self.record.lock();
         let at = self.moment(&mut record).order;
         record.history.events.push(HistoryEvent::Level { at });
     }
 
     /// Waits until `count` operations have ended.
     pub(crate) fn wait_for(&self, count: usize) {
-        let record = self.record.lock().unwrap();
+        let mut record = self.record.lock();
         let is_short = |record: &mut RecorderState| record.operations < count;
-        let (record, waited) =
-            self.grows.wait_timeout_while(record, WAIT_TIMEOUT, is_short).unwrap();
+        let waited = self.grows.wait_while_for(&mut record, is_short, WAIT_TIMEOUT);
         let ended = record.history.events.clone();
         drop(record);
         let last = &ended[ended.len().saturating_sub(20)..];
@@ -86,11 +85,11 @@ impl Recorder {
 
     /// Returns the number of ended operations.
     pub(crate) fn len(&self) -> usize {
-        self.record.lock().unwrap().operations
+        self.record.lock().operations
     }
 
     pub(crate) fn history(&self) -> ClientHistory {
-        self.record.lock().unwrap().history.clone()
+        self.record.lock().history.clone()
     }
 }
 

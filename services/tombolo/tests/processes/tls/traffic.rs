@@ -1,11 +1,12 @@
 //! Clients of every strategy send requests through a load balancer. They never retry, and none may fail.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, Mutex, RwLock};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use parking_lot::{Mutex, RwLock};
 use serde_json::json;
 
 use crate::support::{
@@ -81,7 +82,7 @@ impl RolloutTraffic {
 
     fn route(&self, region: &LocalRegion, route: RegionConnections) {
         let nth = NAMES.iter().position(|name| *name == region.name).unwrap();
-        *self.shared.routes[nth].write().unwrap() = route;
+        *self.shared.routes[nth].write() = route;
     }
 
     /// Waits until every client has used every region again. Asserts that no request has failed.
@@ -96,7 +97,7 @@ impl RolloutTraffic {
     }
 
     fn assert_no_failure(&self, after: &str) {
-        let failures = self.shared.failures.lock().unwrap().clone();
+        let failures = self.shared.failures.lock().clone();
         assert!(failures.is_empty(), "after {after}: {failures:#?}");
     }
 
@@ -131,12 +132,12 @@ impl TrafficState {
     fn work(&self, nth: usize) {
         let routes = self.routes.iter().zip(NAMES).cycle().skip(nth);
         for (route, name) in routes.take_while(|_| !self.is_over.load(Relaxed)) {
-            let route = route.read().unwrap();
+            let route = route.read();
             let Some(client) = route.get(nth) else { continue };
-            let mut client = client.lock().unwrap();
+            let mut client = client.lock();
             if let Err(failure) = (0..ROUND).try_for_each(|_| self.step(nth, &mut client)) {
                 let failure = format!("{:?} at {name}: {failure}", CLIENTS[nth]);
-                return self.failures.lock().unwrap().push(failure);
+                return self.failures.lock().push(failure);
             }
         }
     }

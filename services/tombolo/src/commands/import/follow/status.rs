@@ -1,8 +1,8 @@
 //! The status of a follower is one line, such as `following: lag 0.15 s, 1200 written, 3 deleted, 0 not written`.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use serde_json::json;
 
 use crate::cli::OutputFormat;
@@ -37,11 +37,11 @@ pub(super) struct SharedStatus(Mutex<FollowStatus>);
 
 impl SharedStatus {
     pub(super) fn get(&self) -> FollowStatus {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.0.lock()
     }
 
     pub(super) fn update(&self, change: impl FnOnce(&mut FollowStatus)) {
-        change(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner));
+        change(&mut self.0.lock());
     }
 }
 

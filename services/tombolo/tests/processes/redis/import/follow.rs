@@ -1,7 +1,6 @@
 //! `tombolo import --follow` keeps up with every kind of change.
 
-use std::sync::Mutex;
-
+use parking_lot::Mutex;
 use rustix::process::Signal;
 
 use super::numbered;
@@ -54,7 +53,7 @@ fn a_follower_misses_no_write_during_its_first_copy_and_writes_nothing_to_the_so
     let writer = Mutex::new(Some(RespClient::connect(source.address).unwrap()));
     let slow_target = relay(target.address, move |_, requests| {
         if requests.contains("old")
-            && let Some(mut writer) = writer.lock().unwrap().take()
+            && let Some(mut writer) = writer.lock().take()
         {
             writer.set_up("SET a new; DEL b; SET c new; SELECT 1; SET other 2");
         }
@@ -153,9 +152,9 @@ fn a_large_key_that_never_rests_arrives_and_is_never_seen_in_part() {
     // The list grows before each check of its length. A panic here would end the connection.
     let busy_source = relay(source.address, move |_, requests| {
         if requests.contains("LLEN") {
-            writer.lock().unwrap().set_up("RPUSH list more");
+            writer.lock().set_up("RPUSH list more");
         }
-        let length: usize = reader.lock().unwrap().ask("LLEN list").parse().unwrap();
+        let length: usize = reader.lock().ask("LLEN list").parse().unwrap();
         assert!(length == 0 || length > 2_500, "{length}");
         None
     });

@@ -1,6 +1,6 @@
 //! Large keys can be imported and compared. A key that a region cannot hold keeps its old value.
 
-use std::sync::Mutex;
+use parking_lot::Mutex;
 
 use super::pair::{RealRedis, compare};
 use super::relay::relay;
@@ -114,7 +114,7 @@ fn a_collection_that_is_too_large_to_rename_is_announced_and_copied_in_place() {
     // The set grows before the third check of its length, which ends the copy in place. What has arrived stays.
     let writer = Mutex::new((source, 0));
     let busy_source = relay(from, move |_, requests| {
-        let (writer, checks) = &mut *writer.lock().unwrap();
+        let (writer, checks) = &mut *writer.lock();
         *checks += usize::from(requests.contains("SCARD"));
         if *checks == 3 {
             writer.set_up("SADD set late");

@@ -1,6 +1,6 @@
 //! No mode makes its source evict a key or refuse a write, while that has 4 MiB and four times its largest element free.
 
-use std::sync::Mutex;
+use parking_lot::Mutex;
 
 use super::pair::{EVENTS, RealRedis, RunningFollower, await_equal, compare};
 use super::relay::relay;
@@ -50,7 +50,7 @@ fn assert_no_mode_fills_the_source(options: &[&str]) {
     application.set_up("SELECT 1");
     let application = Mutex::new(application);
     let busy_source = relay(source.address, move |_, _| {
-        application.lock().unwrap().set_up("INCR visits");
+        application.lock().set_up("INCR visits");
         None
     });
     let region = cluster.at("a").redis();

@@ -2,8 +2,10 @@
 
 use std::io::{BufReader, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::thread;
+
+use parking_lot::Mutex;
 
 use crate::support::{loopback, mock_response, read_message};
 
@@ -30,7 +32,7 @@ impl Capture {
     pub(super) fn collector(&self) -> SocketAddr {
         self.listen(|capture, mut stream| {
             if let Ok((_, body)) = read_message(&mut BufReader::new(&stream)) {
-                capture.0.lock().unwrap().push(body);
+                capture.0.lock().push(body);
                 stream.write_all(mock_response(200, "", "").as_bytes()).ok();
             }
         })
@@ -39,7 +41,7 @@ impl Capture {
     /// Returns true if `text` has passed, also within a compressed batch.
     pub(super) fn contains(&self, text: &str) -> bool {
         let has_text = |bytes: &[u8]| String::from_utf8_lossy(bytes).contains(text);
-        let streams = self.0.lock().unwrap().clone();
+        let streams = self.0.lock().clone();
         streams.iter().any(|bytes| has_text(bytes) || has_text(&decompressed(bytes)))
     }
 
@@ -57,14 +59,14 @@ impl Capture {
     }
 
     fn copy(&self, mut from: &TcpStream, mut to: &TcpStream) {
-        let mut streams = self.0.lock().unwrap();
+        let mut streams = self.0.lock();
         let index = streams.len();
         streams.push(Vec::new());
         drop(streams);
         to.set_nodelay(true).unwrap();
         let mut buffer = [0; 8 << 10];
         while let Ok(count @ 1..) = from.read(&mut buffer) {
-            self.0.lock().unwrap()[index].extend(&buffer[..count]);
+            self.0.lock()[index].extend(&buffer[..count]);
             if to.write_all(&buffer[..count]).is_err() {
                 break;
             }
@@ -90,6 +92,6 @@ fn a_compressed_text_is_found() {
     let frame = zstd::bulk::compress(text.as_bytes(), 1).unwrap();
     assert!(frame.len() < text.len());
     let capture = Capture::default();
-    capture.0.lock().unwrap().push([b"before", &frame[..], b"after"].concat());
+    capture.0.lock().push([b"before", &frame[..], b"after"].concat());
     assert!(capture.contains(&text) && !capture.contains("never"));
 }
