@@ -23,7 +23,7 @@ pub struct ConfirmedRead {
     pub read: u64,
     /// The leader.
     pub leadership: Leadership,
-    /// Includes every change agreed before those reads began.
+    /// A vector that includes every change agreed before the confirmed reads began.
     pub frontier: VersionVector,
 }
 

@@ -38,9 +38,9 @@ pub enum Effect<'a> {
 
 /// The content of a write to a cell. The defaults serve a write that can neither lose nor remove.
 pub trait Content: Clone + Eq + 'static {
-    /// True if such a write can lose a conflict, and so be settled.
+    /// True if a write with this content can lose a conflict, and so be settled.
     const CAN_LOSE: bool;
-    /// True if a removal is such a write, which stays as a tombstone.
+    /// True if a write with this content can be a removal, which stays as a tombstone.
     const CAN_REMOVE: bool;
 
     /// Returns the effect of the write to a path.

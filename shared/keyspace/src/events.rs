@@ -56,9 +56,9 @@ pub enum WantedEvents {
     /// Nobody listens.
     #[default]
     None,
-    /// Those of writes.
+    /// The transaction records the events of writes.
     Writes,
-    /// Also the reads of missing keys.
+    /// The transaction records the events of writes, and the reads of missing keys.
     WritesAndMisses,
 }
 

@@ -33,7 +33,7 @@ pub struct Attendance {
     pub members: usize,
     /// The members that it hears.
     pub heard: usize,
-    /// Those of them that send reports. A witness sends none, nor does a region without a Redis listener.
+    /// The heard members that send reports. A witness sends none, nor does a region without a Redis listener.
     pub reporting: usize,
     /// The regions that the agreement reaches neither directly nor through another member.
     pub disconnected: Vec<RegionId>,

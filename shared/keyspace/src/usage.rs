@@ -13,12 +13,12 @@ use crate::{Command, KeyAccess, Transaction, item_key};
 pub struct KeyLookups {
     /// The keys that existed.
     pub hits: u64,
-    /// The others.
+    /// The keys that did not exist.
     pub misses: u64,
 }
 
 impl KeyLookups {
-    /// Adds those of another transaction.
+    /// Adds the hits and misses of another transaction.
     pub fn add(&mut self, other: Self) {
         self.hits += other.hits;
         self.misses += other.misses;

@@ -26,7 +26,7 @@ const PLAIN: u8 = 1;
 const WITH_TAG: u8 = 2;
 /// The version that holds the tag of an order, and a key or an index entry.
 const WITH_ORDER: u8 = 3;
-/// The version that holds one of the others, and a vector.
+/// The version that holds a cursor of version 1, 2 or 3, and a vector.
 const WITH_CHANGES: u8 = 4;
 /// The size that version 4 adds at most. The numbers of a vector's entry take 24 bytes.
 const CHANGES_BYTES: usize = 3 + STREAMS_MAX * (RegionId::BYTES_MAX + 24);

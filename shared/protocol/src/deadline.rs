@@ -13,7 +13,7 @@ use crate::{DecodeError, EncodeError};
 
 /// The amount that deadlines add to the kind of a data type.
 pub(crate) const WITH_DEADLINES: u8 = 128;
-/// The amount that they add to the kind of a state, once a change has kept them.
+/// The amount that deadlines add to the kind of a state, once a change has kept them.
 const WITH_KEPT_DEADLINES: u8 = 192;
 /// The time of a delta that keeps the deadlines, and of a stored deadline that is superseded.
 const NO_TIME: u64 = 0;

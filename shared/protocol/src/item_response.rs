@@ -101,7 +101,7 @@ struct ResponseV1<'a> {
     session: SessionV1,
     lost: BTreeMap<ReplicaId, u64>,
     is_decided_globally: bool,
-    /// N, W and R.
+    /// The request's N, W and R, if its quorums do not overlap.
     weak_quorum: Option<(usize, usize, usize)>,
     #[serde(borrow)]
     result: ResultV1<'a>,

@@ -39,7 +39,7 @@ impl fmt::Debug for RunningHash {
 pub struct HashStep {
     /// The hash before the change.
     pub before: RunningHash,
-    /// The hash after it.
+    /// The hash after the change.
     pub after: RunningHash,
 }
 

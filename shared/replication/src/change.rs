@@ -145,6 +145,6 @@ pub struct SealedChange {
 pub struct SpanContext {
     /// The trace.
     pub trace: [u8; 16],
-    /// The span in it.
+    /// The id of the span within the trace.
     pub span: [u8; 8],
 }

@@ -109,7 +109,7 @@ impl ClockBounds {
 /// The times that the clocks of several regions had reached at one moment. Two correct clocks outvote a wrong one.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Clocks {
-    /// In ms since 1970, ascending by region.
+    /// Each region's time in ms since 1970, ascending by region.
     readings: Vec<(RegionId, u64)>,
     /// True if the region has no peers to confirm its clock.
     is_alone: bool,

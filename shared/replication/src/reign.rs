@@ -49,7 +49,7 @@ pub enum Takeover {
     First,
     /// The home waits until no acknowledged write can be missing.
     Planned,
-    /// The same, but writes of an `async` table may be stranded.
+    /// The home waits as in `Planned`, but writes of an `async` table may be stranded.
     Unplanned,
     /// The home serves with the regions that answer. Any write may be stranded.
     Forced,

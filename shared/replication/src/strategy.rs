@@ -71,7 +71,7 @@ impl Strategy {
         }
     }
 
-    /// The same strategy with the numbers of its preset, if any, as fixed numbers, and without the mark of a change.
+    /// Returns this strategy with fixed quorum numbers in place of a preset, and without the mark of a change.
     #[must_use]
     pub fn without_preset(self) -> Self {
         match self {
@@ -87,7 +87,7 @@ impl Strategy {
         self.leader_follower().map(|settings| settings.home)
     }
 
-    /// The same strategy at `home`, if there is one and the strategy has a home.
+    /// Returns this strategy with `home` as its home. It stays unchanged if `home` is `None` or it has no home.
     pub(crate) fn with_home(self, home: Option<RegionId>) -> Self {
         let both = self.leader_follower().zip(home);
         both.map_or(self, |(it, home)| Self::LeaderFollower(LeaderFollower { home, ..it }))

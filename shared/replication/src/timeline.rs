@@ -28,7 +28,7 @@ pub struct TimelineMark {
 /// A sequence of marks that dates the applied changes.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Timeline {
-    /// Oldest first.
+    /// The marks, the oldest first.
     marks: Vec<TimelineMark>,
 }
 

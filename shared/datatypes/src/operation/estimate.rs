@@ -6,7 +6,7 @@ use crate::{DataType, Fields, ItemLimits, Operation, Path};
 
 /// The memory of a set's element in the delta, in the encoder and in the state, without its text.
 const ELEMENT_BYTES: usize = 512;
-/// The same for a document's field.
+/// The memory of a document's field in the delta, in the encoder and in the state, without its text.
 const FIELD_BYTES: usize = 768;
 /// A text lies in the state, in the encoded delta and in the change.
 const COPIES: usize = 3;

@@ -57,7 +57,7 @@ struct Tree {
     /// The cells that hold a hidden write and are not removed. It is a function of `cells`.
     /// Conflicts and collection visit only these. It omits removed cells, so that a deletion need not visit those.
     hidden: OrderedMap<Path>,
-    /// Those of them that the next writer cleans up.
+    /// The cells in `hidden` that the next writer cleans up.
     needless: OrderedMap<Path>,
     losses: Losses,
 }

@@ -184,7 +184,7 @@ impl Crdt for RedisState {
         Some(Operation::Put(JsonText::string(str::from_utf8(value).ok()?)))
     }
 
-    /// Only a global claim needs one.
+    /// Returns `None`, because only a global claim needs a neutral operation.
     fn neutral_operation(&self) -> Option<Operation> {
         None
     }

@@ -194,12 +194,12 @@ impl Crdt for RevisionsState {
         Ok(Delta::new(self.live.dots(|_| true), delta.into()))
     }
 
-    /// Only a failover asks for it, and the table has no home.
+    /// Returns `None`, because only a failover asks for the operation, and a table of revisions has no home.
     fn operation(_: &RevisionsDelta, _: Option<i64>, _: bool) -> Option<Operation> {
         None
     }
 
-    /// Only a claim asks for it, and the table takes none.
+    /// Returns `None`, because only a claim asks for a neutral operation, and a table of revisions takes no claims.
     fn neutral_operation(&self) -> Option<Operation> {
         None
     }

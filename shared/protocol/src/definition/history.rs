@@ -10,7 +10,7 @@ use tombolo_replication::TableDefinition;
 #[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct ExtensionV6 {
     keep_history: bool,
-    /// The same of the schema that the table was created with, once that has changed.
+    /// The `keep_history` of the schema that the table was created with, once the schema has changed.
     created_with_history: bool,
 }
 

@@ -23,7 +23,7 @@ const RELATIVE_VERSION: u8 = 2;
 /// The source of a frame's base vector.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FrameBase {
-    /// The frame states it.
+    /// The frame itself states its base vector.
     Stated(VersionVector),
     /// The earlier frame at this offset of the same segment states it.
     At(u64),

@@ -29,7 +29,7 @@ const BLOB: &str = "attachment";
 
 #[derive(Serialize, Deserialize)]
 enum BytesV1<'a> {
-    /// Only the length.
+    /// A stub gives only the attachment's length, without its bytes.
     Stub(u32),
     Inline(#[serde(serialize_with = "raw")] &'a [u8]),
     Repeated,

@@ -35,7 +35,7 @@ struct GrantIndex {
     bytes: usize,
     /// True if no grant names spaces, so that all hold in `default`.
     is_for_default: bool,
-    /// The same grants without their conditions, if they have any.
+    /// A copy of the grants without their conditions, if they have any.
     relaxed: Option<Grants>,
 }
 

@@ -28,7 +28,7 @@ pub enum WrongClock {
     Own,
     /// The peer's: most others agree with this region.
     Peer,
-    /// Either clock: no majority decides.
+    /// Either clock may be wrong, because no majority decides.
     Either,
 }
 

@@ -22,7 +22,7 @@ pub struct Reauthorer {
     left_over_items: BTreeSet<ItemKey>,
     /// Each incarnation's counter totals at its common point, as far as the retained changes reveal them.
     totals: BTreeMap<(ReplicaId, ItemKey), Tally>,
-    /// The same for Redis keys, as the later changes reveal them.
+    /// Each incarnation's totals in Redis keys at its common point, as the later changes reveal them.
     shares: RefCell<BTreeMap<(ReplicaId, ItemKey, Path), Reset>>,
 }
 
@@ -42,7 +42,7 @@ pub struct ForkedReplica {
 pub struct ReauthoredChange {
     /// The change under its new dot. It has no effect if anything is left over.
     pub change: Change,
-    /// All of its writes, if one cannot be reauthored.
+    /// The writes that are left over. If one write of the change cannot be reauthored, these are all of its writes.
     pub left_over: Vec<LeftOver>,
 }
 

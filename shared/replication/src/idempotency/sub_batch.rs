@@ -16,7 +16,7 @@ use super::{
 /// A place among a batch's entries of one table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BatchPlace {
-    /// The key from which those of all sub-batches follow.
+    /// The batch's key, from which the keys of all its sub-batches are derived.
     pub batch: IdempotencyKeyHash,
     /// The number of entries before it.
     pub start: usize,

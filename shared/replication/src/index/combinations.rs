@@ -129,7 +129,7 @@ impl Combinations {
         }
     }
 
-    /// Lists them all. Some may repeat.
+    /// Lists all combinations. Some may repeat.
     pub(super) fn list(&self) -> Vec<Combination<'_>> {
         match self {
             Self::Missing(place) => vec![single(*place, &[MISSING])],

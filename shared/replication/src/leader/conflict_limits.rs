@@ -34,7 +34,7 @@ const MARGIN_BYTES: usize = 16 << 10;
 pub struct ExpiredConflicts {
     by_default: VersionVector,
     by_retention_s: BTreeMap<u64, VersionVector>,
-    /// It stays empty. A retention that a table has just got has expired nothing yet.
+    /// An empty vector, for a retention that a table has just got. That retention has expired nothing yet.
     nothing: VersionVector,
 }
 

@@ -34,7 +34,7 @@ pub struct MergeAuthority {
 /// The changes that a joined state may have seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JoinScope {
-    /// Only changes that are applied here.
+    /// The state may have seen only changes that are applied here.
     Applied,
     /// Later changes too, because the region serves nothing until it has applied them.
     Ahead,

@@ -77,7 +77,7 @@ pub struct Shortfall {
     pub needed: usize,
     /// The regions that count, this one included.
     pub received: Vec<RegionId>,
-    /// The cause for each of the others.
+    /// The cause for each region that does not count.
     pub causes: BTreeMap<RegionId, String>,
 }
 

@@ -26,9 +26,9 @@ pub enum WitnessGoal {
     /// The present one, if there is one.
     #[default]
     Keep,
-    /// None.
+    /// The space should have no witness.
     Remove,
-    /// This region.
+    /// The given region should be the witness.
     Set(RegionId),
 }
 

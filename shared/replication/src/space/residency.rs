@@ -33,7 +33,7 @@ pub struct SpaceResidency {
     pub id: String,
     /// The regions that are meant to hold it.
     pub regions: BTreeSet<RegionId>,
-    /// Those of them that still found or join it.
+    /// The members of `regions` that are still founding or joining the space.
     pub joining: BTreeSet<RegionId>,
     /// The other regions that still run a copy.
     pub leaving: BTreeSet<RegionId>,

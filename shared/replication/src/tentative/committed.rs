@@ -24,7 +24,7 @@ use crate::{Catalog, Reign, TableId};
 pub struct CommittedWrites {
     /// The writes of each table.
     pub tables: BTreeMap<TableId, CommittedRows>,
-    /// Set once a cut has voided one of them: the time of the latest change by then, in ms since 1970.
+    /// Set once a cut has voided a committed write: the time of the latest change by then, in ms since 1970.
     pub voided_after_ms: Option<u64>,
 }
 

@@ -11,11 +11,11 @@ pub(super) struct Totals {
     pub(super) losers: [usize; 2],
     /// The [`Path::bytes`] and the values of the cells in which an add wins.
     pub(super) present_bytes: [usize; 2],
-    /// The same for the removed cells.
+    /// The size of the removed cells, counted like `present_bytes`.
     pub(super) removed_bytes: usize,
     /// The memory of all paths and cells.
     pub(super) memory_bytes: usize,
-    /// The same for the removed cells.
+    /// The memory of the removed cells and their paths.
     pub(super) removed_memory_bytes: usize,
 }
 

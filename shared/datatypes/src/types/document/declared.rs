@@ -12,9 +12,9 @@ use crate::{Fields, JsonText, VisibleValue};
 /// The origin of the values that an operation puts.
 #[derive(Clone, Copy)]
 pub(super) enum ValueSource {
-    /// They must fit their declarations.
+    /// The values come from a client, and must fit their declarations.
     Client,
-    /// Those that do not fit stay plain.
+    /// The values come from an export. A value that does not fit its declaration stays plain.
     Export,
     /// The document is written again, and its plain values stay plain.
     Document,

@@ -22,7 +22,7 @@ use crate::{CellDelta, CellDeltas, CellEntry, Live, Path};
 #[derive(Clone)]
 pub(super) struct Field<'a> {
     pub(super) tree: &'a Tree,
-    /// It is the tree's own if the cell exists, so that a walk builds no path.
+    /// The cell's path. It is borrowed from the tree if the cell exists, so that a walk builds no path.
     pub(super) path: Cow<'a, Path>,
     pub(super) cell: Option<&'a Live<FieldWrite>>,
     pub(super) winner: Option<&'a CellEntry<FieldWrite>>,
@@ -30,7 +30,7 @@ pub(super) struct Field<'a> {
     is_reachable: bool,
     /// The deletions above the field that a write must have seen.
     pub(super) above: Deletions,
-    /// The same, with the deletions of the field itself.
+    /// The deletions in `above`, together with the deletions of the field itself.
     pub(super) within: Deletions,
     /// The document's expiries, of which a write must have seen one.
     pub(super) expiries: Option<&'a Live<FieldWrite>>,
@@ -114,7 +114,7 @@ impl Tree {
         self.tombstones(path).into_iter().flat_map(Live::all)
     }
 
-    /// Returns those of them that each hide the concurrent writes: all, unless they are only expiries.
+    /// Returns the deletions of `path` that each hide the concurrent writes: all, unless they are only expiries.
     pub(super) fn hiding_deletions<'a>(
         &'a self,
         path: &Path,

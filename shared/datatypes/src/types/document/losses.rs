@@ -51,7 +51,7 @@ impl Losses {
         self.changes.len()
     }
 
-    /// Returns those changes.
+    /// Returns the changes that have lost in some field.
     pub fn changes(&self) -> impl Iterator<Item = &Dot> {
         self.changes.keys()
     }

@@ -39,7 +39,7 @@ pub enum FieldKind {
     Share {
         /// The sum of the author's increments.
         total: i128,
-        /// The last of them.
+        /// The author's last increment.
         by: i128,
     },
     /// The set has this element, which is also the end of the cell's path.
@@ -55,7 +55,7 @@ static EMPTY_SET: LazyLock<JsonText> = LazyLock::new(|| JsonText::from_checked("
 const NUMBER_BYTES: usize = 20;
 
 impl FieldKind {
-    /// True if such a write may lie in the cell at `path`.
+    /// True if a write of this kind may lie in the cell at `path`.
     pub fn fits(&self, path: &Path) -> bool {
         if *self == Self::Expiry {
             return *path == Path::document().deletions();

@@ -14,7 +14,7 @@ use super::{BlockId, Levels};
 /// The bits of a hash that pick the register.
 const INDEX_BITS: usize = 14;
 
-/// The other bits, in which the zeros are counted.
+/// The bits of a hash that remain beside `INDEX_BITS`. The run of zeros is counted in them.
 const RUN_BITS: usize = 64 - INDEX_BITS;
 
 /// All registers of a HyperLogLog.

@@ -28,7 +28,7 @@ pub struct Share {
     pub start: u64,
     /// The sum of its increments.
     pub total: Amount,
-    /// The last of them.
+    /// The replica's last increment.
     pub by: Amount,
 }
 

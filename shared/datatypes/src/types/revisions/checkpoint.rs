@@ -7,7 +7,7 @@
 use super::{RevisionError, RevisionsDelta, RevisionsState};
 use crate::{Content, DataType, ItemLimits, JsonText, OperationError};
 
-/// It separates a user's key prefix from the checkpoint's id.
+/// The text that separates a user's key prefix from the checkpoint's id.
 const MARKER: &str = "\0_local/";
 
 /// A local document.

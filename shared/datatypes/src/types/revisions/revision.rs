@@ -17,7 +17,7 @@ const DELETION_BYTES_MAX: usize = 2 << 10;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Revision {
     pub(super) id: RevisionId,
-    /// The parent first.
+    /// The ids of the revision's ancestors, beginning with its parent.
     pub(super) ancestors: Vec<RevisionId>,
     pub(super) body: Arc<RevisionBody>,
 }

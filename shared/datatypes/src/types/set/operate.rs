@@ -16,7 +16,7 @@ impl ItemState {
         delta.touched.keys().any(|element| self.cell(Some(element)).is_none())
     }
 
-    /// Takes such elements out of `delta`.
+    /// Removes from `delta` the elements of which this set holds nothing.
     pub(crate) fn omit_absent(&self, delta: &mut Delta) {
         if let DeltaBody::Set(delta) = &mut delta.body {
             delta.touched.retain(|element, _| self.cell(Some(element)).is_some());

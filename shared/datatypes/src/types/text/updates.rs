@@ -25,11 +25,11 @@ pub struct TextUpdate {
 /// An update's relation to earlier ones.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum UpdateKind {
-    /// It builds on them.
+    /// The update builds on earlier updates.
     Edit,
     /// It begins a document.
     Creation,
-    /// It merges those within the vector, and adds nothing.
+    /// The update merges the earlier updates within the vector, and adds nothing.
     Compaction(Arc<VersionVector>),
 }
 

@@ -19,7 +19,7 @@ pub struct StreamTotals {
 pub struct GroupPosition {
     /// The last id that was delivered.
     pub last: StreamId,
-    /// The number of entries that were added up to that one, if it is known.
+    /// The number of entries that were added to the stream up to `last`, if it is known.
     pub read: Option<u64>,
 }
 
