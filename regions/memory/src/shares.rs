@@ -10,7 +10,7 @@ use crate::{PoolLimit, ShareExhausted, UserId};
 #[derive(Debug)]
 pub(crate) struct PurposeShares {
     limit: PoolLimit,
-    /// It includes the bytes that users wait for, so that no user can fill the queue.
+    /// The bytes that each user holds or waits for. Waiting bytes count, so that no user can fill the queue.
     pub(crate) holdings: Holdings,
 }
 

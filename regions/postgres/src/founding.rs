@@ -18,7 +18,7 @@ use crate::schema::{Creation, SqlSchema, Survey};
 const FOUNDING_KEY: &[u8] = &[0, 1];
 /// The key of the first chunk of the file `identity`, in [`Area::Records`].
 const IDENTITY_KEY: &[u8] = b"identity\0\0\0\0\0\0\0\0\0";
-/// The same key of the file `restoring`, which `tombolo restore` removes last.
+/// The key of the first chunk of the file `restoring`, which `tombolo restore` removes last.
 const RESTORING_KEY: &[u8] = b"restoring\0\0\0\0\0\0\0\0\0";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

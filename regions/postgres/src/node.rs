@@ -35,7 +35,7 @@ use crate::{Pools, Postgres};
 pub struct NodeDatabase {
     postgres: Postgres,
     directory: Arc<dyn Disk>,
-    /// Held during an examination.
+    /// The node's knowledge of its region. An examination of the database holds this lock.
     memory: Mutex<NodeMemory>,
     /// The reason why the node waits for its data, if it does.
     wait: Mutex<Option<String>>,

@@ -74,7 +74,8 @@ impl PinnedRevision {
         Ok(Self { snapshot: SqlSnapshot::begin(connection)?, schema, lock_wait: PINNED_LOCK_WAIT })
     }
 
-    /// Its reads make one attempt, so that a locked table of one space does not stop the others.
+    /// Returns a pin on the shared snapshot. Its reads make one attempt, so that a locked table of one space does not
+    /// stop the other spaces.
     pub(crate) fn shared(database: &Postgres) -> Result<Arc<Self>, DatabaseError> {
         let mut last = database.shared_pin.lock();
         let snapshot = SqlSnapshot::shared(database)?;

@@ -41,9 +41,9 @@ pub(crate) fn table(area: Area) -> &'static str {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Creation {
     AtLogin,
-    /// At the login, and in another schema if the role may create none.
+    /// The login creates the tables, in an existing schema if the role may not create a schema.
     Scratch,
-    /// Only by [`SqlSchema::create`].
+    /// Only [`SqlSchema::create`] creates the tables.
     Explicit,
 }
 

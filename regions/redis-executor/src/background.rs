@@ -54,7 +54,7 @@ pub(crate) struct BackgroundTurns {
 /// The effects of a long unit, and the reads on which they rest.
 #[derive(Clone, Debug)]
 pub(crate) struct Drafted {
-    /// The worker keeps them, so that the leader spends no time on freeing them.
+    /// The unit's reads. The worker keeps them too, so that the leader spends no time on freeing them.
     pub(crate) reads: Arc<ReadSet>,
     pub(crate) effects: UnitEffects,
 }

@@ -14,9 +14,9 @@ use crate::unit::{Invocation, Unit};
 /// The size that an element adds beside its arguments.
 const ARGUMENT_BYTES: usize = 16;
 
-/// These commands, and those that end in `store`, can write far more than their arguments.
+/// The commands that can write far more than their arguments. Commands that end in `store` can do that too.
 const COPYING: [&str; 4] = ["copy", "setrange", "bitop", "pfmerge"];
-/// The size that such a command is assumed to add.
+/// The size that a command is assumed to add if it can write far more than its arguments.
 const COPIED_BYTES: u64 = 1 << 20;
 
 impl Executor {

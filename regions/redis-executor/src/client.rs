@@ -81,7 +81,7 @@ pub struct RedisClient<F> {
     pub watched: WatchedKeys,
     /// The author of its pipelines.
     pub author: PipelineAuthor,
-    /// It becomes true once a command may have read a key, also within a script.
+    /// True once a command may have read a key, also within a script.
     pub has_read: bool,
     /// True once a waiting command was dropped because the connection is closed. No later one may pass it.
     has_dropped: bool,

@@ -63,7 +63,7 @@ struct CombinationState {
     /// The pipelines that have joined, and the rows of all. The leader takes both.
     joined: Vec<Pipeline>,
     prefetched: Prefetched,
-    /// The clients of those pipelines, in the same order.
+    /// The clients of the pipelines in `joined`, in the same order.
     joiners: Vec<Joiner>,
 }
 

@@ -30,7 +30,7 @@ const DEFICITS_LISTED_MAX: usize = 20;
 pub struct Deficits {
     /// Their number.
     pub count: usize,
-    /// The first of them.
+    /// The first few of the counters that are below their floors.
     pub listed: Vec<Deficit>,
 }
 

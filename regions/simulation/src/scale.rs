@@ -18,7 +18,7 @@ const WINDOW_MS: u64 = 300;
 
 /// The percentage by which a figure may differ from the page's.
 const TOLERANCE: u64 = 25;
-/// The same for figures that depend on the buffers of storage, or on the jitter of redials.
+/// The tolerance, in percent, for figures that depend on the buffers of storage or on the jitter of redials.
 const WIDE_TOLERANCE: u64 = 200;
 
 /// A row of the page, its value and its tolerance.

@@ -40,7 +40,7 @@ pub(crate) struct Incidents {
     pub(crate) has_wrong_clock: bool,
     /// A region was put back without knowing it, or more disks were lost than a write with two copies survives.
     pub(crate) has_lost_copies: bool,
-    /// Such a loss has cost a write that its home may have acknowledged.
+    /// A loss of copies (`has_lost_copies`) has cost a write that its home may have acknowledged.
     pub(crate) has_undone_confirmed_write: bool,
     /// A region has started on an old copy while a member's release could not read start records.
     pub(crate) has_unrecorded_start: bool,

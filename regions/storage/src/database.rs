@@ -163,11 +163,11 @@ pub trait Database: DatabaseReader {
 /// The connections of one node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ConnectionCounts {
-    /// Those that are free.
+    /// The number of connections that are free.
     pub idle: usize,
-    /// Those that serve a call.
+    /// The number of connections that serve a call.
     pub busy: usize,
-    /// Those that keep a pin.
+    /// The number of connections that keep a pin.
     pub pinned: usize,
     /// The calls that wait for one.
     pub waiting_calls: usize,
@@ -176,7 +176,7 @@ pub struct ConnectionCounts {
 /// Each write takes a transaction id, and only the server's vacuum frees them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TransactionIds {
-    /// Those that are not free.
+    /// The number of transaction ids that vacuum has not freed yet.
     pub used: u64,
     /// The number at which the server refuses writes.
     pub limit: u64,

@@ -22,7 +22,7 @@ pub enum Reduced {
     Unchanged,
     /// This update has the same effect, and fits.
     To(Vec<u8>),
-    /// The rest exceeds the limit.
+    /// The update exceeds the limit, even without the deleted content that can be removed.
     TooLarge,
 }
 

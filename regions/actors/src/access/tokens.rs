@@ -80,7 +80,7 @@ pub enum TokenError {
 pub struct Tokens {
     links: Arc<Links>,
     known: ArcSwap<KnownTokens>,
-    /// Its lock also serializes the changes of `known`.
+    /// The progress of the exchange with the peers. Its lock also serializes the changes of `known`.
     progress: watch::Sender<ExchangeProgress>,
     /// The random number by which peers notice a restart.
     process: OnceLock<u64>,

@@ -80,7 +80,7 @@ pub struct Actors {
     pub(crate) request_pools: RequestPools,
     pub(crate) feed: FeedParts,
     pub(crate) supervisor: Supervisor,
-    /// It changes with each round of the expiry task.
+    /// The changes whose conflicts have expired. Each round of the expiry task updates them.
     pub(crate) expired_conflicts: watch::Receiver<Arc<ExpiredConflicts>>,
     pub(crate) anomalies: Arc<ArcSwap<AnomalyLog>>,
     pub(crate) transition_slot: Arc<TransitionSlot>,

@@ -29,7 +29,7 @@ const STRANDED: &str = "it includes changes that only an unreachable, deposed ho
 enum Absence {
     /// No region has them.
     Lost,
-    /// Only an unreachable, deposed home may have them.
+    /// Only an unreachable, deposed home may have the changes.
     Stranded,
 }
 

@@ -38,7 +38,7 @@ use crate::peers::pubsub::PubSub;
 pub enum Routed {
     /// This region, from any view loaded from now on.
     Here,
-    /// This peer.
+    /// The given peer should answer.
     There(RegionId),
 }
 

@@ -18,7 +18,7 @@ use crate::error::StartError;
 
 /// The longest time between two looks at the lease.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The same for a space whose holder is at work. A node watches many of those.
+/// The longest time between two looks at the lease of a space whose holder is at work. A node watches many spaces.
 const SPACE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A node of a region. Cloning shares it.

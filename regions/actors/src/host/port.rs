@@ -76,7 +76,7 @@ pub(crate) struct Arrival {
 #[derive(Debug)]
 pub(crate) struct PendingHandshake {
     pub(crate) deadline: Instant,
-    /// A space counts its own handshakes, so only those of `default` keep this.
+    /// The permit for a pending handshake. Only connections to `default` keep it, because a space counts its own.
     permit: Option<OwnedSemaphorePermit>,
 }
 

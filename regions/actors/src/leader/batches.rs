@@ -48,7 +48,7 @@ pub struct AnsweredSlice {
 /// The end of a slice. Tables are named by their places in the batch.
 #[derive(Debug)]
 pub enum SliceOutcome {
-    /// These sub-batches have their results.
+    /// The listed sub-batches are decided, and each has its result.
     Decided(Vec<(usize, AnsweredSubBatch)>),
     /// Nothing was done, because this table takes no entries now.
     Refused(usize, SubmitError),
@@ -57,7 +57,7 @@ pub enum SliceOutcome {
 /// The result of consecutive entries of one table.
 #[derive(Debug)]
 pub enum AnsweredSubBatch {
-    /// A new change has written some of them.
+    /// A new change has written some of the entries.
     Written(WriteAnswer),
     /// Another attempt has written the entries from `start` on. Its results replace those of earlier slices.
     Repeated {

@@ -133,7 +133,7 @@ pub enum ForkRecoveryError {
          has it, or list the writes with `tombolo export-unshipped`"
     )]
     OnlyHere {
-        /// The first such change of its stream.
+        /// The stream's first change that neither the log nor a reachable peer has.
         dot: Dot,
     },
     /// A file system operation failed.

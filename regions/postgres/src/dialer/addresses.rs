@@ -46,7 +46,7 @@ struct Preference {
     current: Option<Endpoint>,
     current_since: Option<Instant>,
     has_alternative: bool,
-    /// The latest comes last.
+    /// The addresses that are tried last, in the order in which they were avoided.
     avoided: Vec<Endpoint>,
 }
 

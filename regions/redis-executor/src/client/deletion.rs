@@ -21,7 +21,7 @@ use crate::unit::{Invocation, Unit};
 const FIRST_STEP_KEYS: usize = 16;
 /// The keys of a full step.
 const STEP_KEYS: usize = 256;
-/// The same in a database with a home, where a step may take a round trip.
+/// The number of keys of a full step in a database with a home, where a step may take a round trip.
 const HOME_STEP_KEYS: usize = 1024;
 
 /// A deletion that has begun repeats a refused step for this long.

@@ -29,7 +29,7 @@ use crate::region::Region;
 /// The most reads of the journal with which a call looks for a first entry, beyond its wait.
 const FEED_READS_MAX: usize = 16;
 
-/// The least time between two such reads. A busy region commits far more often.
+/// The least time between two reads of the journal by one call. A busy region commits far more often.
 const FEED_READ_INTERVAL: Duration = Duration::from_millis(1);
 
 /// The start of a stream. Its holder continues with [`Feed::read`](tombolo_actors::Feed::read).

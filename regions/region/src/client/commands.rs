@@ -32,7 +32,7 @@ pub struct Commands<'a> {
 /// The place where commands are executed.
 #[derive(Debug)]
 pub enum Executed<T> {
-    /// This region.
+    /// This region has executed the commands, with the given result.
     Here(T),
     /// Another region, whose handler has answered this.
     Elsewhere(Vec<u8>),

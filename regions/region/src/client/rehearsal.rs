@@ -39,7 +39,7 @@ pub struct Rehearsed {
     pub key: Key,
     /// What readers see now.
     pub now: Option<ItemValue>,
-    /// What they would see, unless the function fails.
+    /// The value that readers would see with the function installed, or the function's failure.
     pub would_be: Result<Option<ItemValue>, FoldError>,
 }
 

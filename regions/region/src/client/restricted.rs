@@ -144,7 +144,7 @@ impl RestrictedRegion {
     }
 }
 
-/// These calls show no item.
+/// The calls in this block reveal no item.
 #[expect(missing_docs, reason = "each only passes a call on to a handle of `Region`")]
 impl RestrictedRegion {
     pub fn name(&self) -> RegionId {

@@ -218,7 +218,7 @@ impl CacheKeys for EvictionRound {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum EvictionMethod {
     Removal,
-    /// It lets a concurrent `PERSIST` keep the key, but frees the disk only with the next sweep.
+    /// The key expires early. A concurrent `PERSIST` can then keep it, but only the next sweep frees the disk.
     EarlyExpiry,
 }
 

@@ -16,7 +16,7 @@ use crate::coverage::PathKind;
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
 
-/// Documents.
+/// The name of a table of documents.
 pub(super) const PROFILES: &str = "profiles";
 /// Registers with a default lifetime.
 pub(super) const LOGINS: &str = "logins";

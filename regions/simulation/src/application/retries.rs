@@ -65,9 +65,9 @@ pub(super) struct Retries<'a> {
 }
 
 impl Table {
-    /// These tables are all multi-leader, or all have one quorum.
+    /// The tables without a home. They are all multi-leader, or all have one quorum.
     const WITHOUT_HOME: &[Self] = &[Self::Counters, Self::Documents, Self::Stock];
-    /// These tables form a group.
+    /// The tables with a home. They form one group.
     const WITH_HOME: &[Self] = &[Self::HomeCounters, Self::HomeDocuments];
 
     fn all() -> impl Iterator<Item = Self> {

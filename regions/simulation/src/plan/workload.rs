@@ -10,11 +10,11 @@ pub enum Workload {
     Sessions,
     /// Clients contend for the keys of homes, quorums and global claims.
     Strategies,
-    /// The same, while a home is heard but cannot write.
+    /// The clients of `Strategies` run while a home is heard but cannot write.
     Outage,
     /// An application with a bank in a group of tables, expiry, indexes and the change feed.
     Application,
-    /// The same, while the bank's home is cut off and never returns.
+    /// The clients of `Application` run while the bank's home is cut off and never returns.
     LostHome,
     /// Clients leave conflicts in idle items.
     Pruning,
@@ -24,7 +24,7 @@ pub enum Workload {
     Stock,
     /// Offline devices, editors of shared text, and Redis clients.
     Devices,
-    /// Only those Redis clients.
+    /// Only the Redis clients of `Devices` run.
     Redis,
     /// Clients retry keyed increments in any region.
     Retries,

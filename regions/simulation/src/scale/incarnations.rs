@@ -8,7 +8,7 @@ const WRITES: u64 = 10;
 /// The bytes that one write of the first region costs.
 #[derive(Debug)]
 struct Cost {
-    /// In the journals of both regions.
+    /// The bytes that the write adds to the journals of both regions.
     journals: u64,
     batch: u64,
     /// The shortest acknowledgement. The answer to a heartbeat has the whole vector.

@@ -81,7 +81,7 @@ pub(crate) enum ItemCall {
     Settle(SettleAction),
     /// Sets the flag of this table and key.
     Enable(&'static str, &'static str),
-    /// Clears it.
+    /// Clears the flag of this table and key.
     Disable(&'static str, &'static str),
 }
 

@@ -22,7 +22,7 @@ use crate::scheduled_event::{FaultFollowUp, ScheduledEvent};
 
 pub(super) struct SimulatedWitness {
     name: RegionId,
-    /// Its site follows those of the regions.
+    /// The witness's process. The number of its site comes after the numbers of the regions.
     pub(super) process: ProcessId,
     disk: SimulatedDisk,
     hardware: Rc<Hardware>,

@@ -58,7 +58,7 @@ pub struct NodeRecord {
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Announcement {
-    /// It differs from one announcement to the next.
+    /// A counter that makes each announcement of a node differ from the one before.
     count: u64,
     /// The time without a change after which the entry is removed.
     ttl_ms: u64,

@@ -102,7 +102,7 @@ pub(super) struct SegmentPool {
     copies_on_write: AtomicBool,
     /// Held for one step of disk work. Lock it before `queue`, never after.
     spares: Mutex<VecDeque<u64>>,
-    /// Held only briefly.
+    /// The queue of segments. Its lock is held only briefly.
     queue: Mutex<SegmentQueue>,
 }
 

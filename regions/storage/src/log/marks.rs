@@ -17,13 +17,13 @@ const FEED_MARKS_MAX: usize = 8_192;
 #[derive(Clone, Debug)]
 pub(super) struct Mark {
     pub(super) position: JournalPosition,
-    /// The changes before it.
+    /// The changes that the journal has before `position`.
     pub(super) applied: VersionVector,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Marks {
-    /// In journal order, so their vectors ascend too.
+    /// The marks in journal order, so their vectors ascend too.
     spaced: VecDeque<Mark>,
     /// The furthest boundary that a reader has reached. Most readers continue there.
     newest: Option<Mark>,

@@ -10,7 +10,7 @@ use crate::{LogReader, StorageError, with_causes};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OnUnreadable {
     Fail,
-    /// It reports the changes as released. It logs only its first fault, because peers repeat their requests.
+    /// The reader reports the changes as released. It logs only its first fault, because peers repeat their requests.
     Release {
         has_logged: bool,
     },

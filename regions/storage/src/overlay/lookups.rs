@@ -31,9 +31,9 @@ pub(super) type FoundItems = HashMap<ItemBytes, Option<Arc<ItemState>>, KeyHashe
 /// The items of a message that must be in memory together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Needed {
-    /// All of them, as for a transaction.
+    /// All items must be in memory, as for a transaction.
     All,
-    /// At least so many of the first ones, as for a batch.
+    /// At least this many of the first items must be in memory, as for a batch.
     First(usize),
 }
 

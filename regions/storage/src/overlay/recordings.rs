@@ -14,7 +14,7 @@ use tombolo_replication::{Catalog, Change, ItemKey, TableId};
 pub(crate) struct Recording {
     item: ItemKey,
     bytes_max: usize,
-    /// It is `None` once the recording is interrupted.
+    /// The updates that wait for the join, or `None` once the recording is interrupted.
     backlog: Mutex<Option<Backlog>>,
 }
 

@@ -15,7 +15,7 @@ const FILE: &str = "refused_writes";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RefusedWrites {
-    /// The members that refuse them.
+    /// The members that refuse this directory's writes.
     pub by: BTreeSet<RegionId>,
 }
 

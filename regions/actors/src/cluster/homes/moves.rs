@@ -17,7 +17,7 @@ use crate::error::{Obstacle, RequestError, SubmitError, TableError};
 /// The result that a move would have.
 #[derive(Clone, Debug)]
 pub struct MovePreview {
-    /// The home after it.
+    /// The table's home after the move.
     pub home: RegionId,
     /// The epoch after it. A move that does nothing keeps the present one.
     pub epoch: u32,

@@ -19,7 +19,7 @@ const INSPECTIONS_MAX: usize = 8;
 enum TrafficKind {
     /// It serves a client.
     Service,
-    /// It may be slow or fail on a healthy peer: an operator's read, the exchange of tokens, or a detour.
+    /// The request may be slow or fail on a healthy peer: an operator's read, the exchange of tokens, or a detour.
     Unjudged,
 }
 

@@ -47,7 +47,7 @@ pub(crate) struct LinkHealth {
     pub(crate) is_padding_overdue: bool,
     /// The end of the latest check of the path.
     pub(crate) path_check_until_ms: u64,
-    /// The last time that such a check saw the end of an outage.
+    /// The last time that a check of the path saw the end of an outage.
     path_returned_ms: Option<u64>,
     /// The obstacles that the peer reports or that the connections show.
     pub(super) impairment: PeerImpairment,

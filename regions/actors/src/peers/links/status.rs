@@ -17,7 +17,7 @@ use crate::peers::connection::LARGE_PACKETS_LOST;
 pub enum LinkState {
     /// The peer's changes arrive with about the network's latency.
     Up,
-    /// Connected, but behind.
+    /// The link is connected, but the peer's changes arrive late.
     Lagging,
     /// An operator has paused it, here or there.
     Paused,
@@ -62,7 +62,7 @@ pub struct LinkStatus {
     pub last_heard_ms: Option<u64>,
     /// The local changes that the peer has not acknowledged. All count if it has been silent since the start.
     pub outbound_pending_changes: u64,
-    /// The approximate size of those changes.
+    /// The approximate size of the local changes that the peer has not acknowledged.
     pub outbound_pending_bytes: u64,
     /// Sent and not yet acknowledged, in bytes.
     pub in_flight_bytes: u64,

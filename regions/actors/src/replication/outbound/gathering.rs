@@ -18,7 +18,7 @@ use crate::peers::links::Link;
 pub(super) struct Gathering<'a> {
     outbound: &'a OutboundConnection,
     written: watch::Receiver<()>,
-    /// It is read only while changes gather, so a signal that comes just before them still counts.
+    /// The signal to ship at once. It is read only while changes gather, so a signal just before them still counts.
     hurried: watch::Receiver<()>,
     period: Duration,
     /// The time at which the gathered changes leave, if there are any.

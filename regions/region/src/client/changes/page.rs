@@ -31,7 +31,7 @@ const ENTRY_BYTES: usize = 512;
 /// The entries of a page with their items.
 pub(super) struct LoadedPage {
     pub(super) entries: Vec<FeedEntry>,
-    /// The position after them.
+    /// The feed's position after `entries`.
     pub(super) next: VersionVector,
     /// The position that a page must reach, or else it owes entries.
     pub(super) goal: VersionVector,

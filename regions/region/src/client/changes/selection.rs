@@ -35,11 +35,11 @@ pub struct FeedSelection {
 /// The form in which a consumer gets an item.
 #[derive(Debug)]
 pub enum Selected {
-    /// As it is.
+    /// The consumer gets the whole item.
     Whole,
-    /// With only the consumer's fields.
+    /// The consumer gets only the fields that it has asked for.
     Projected(Box<Item>),
-    /// Without its value.
+    /// The item does not match, so the consumer gets it without its value.
     Unmatched,
 }
 

@@ -7,7 +7,7 @@ use tombolo_datatypes::Steps;
 
 /// The most steps of a page with a filter, fields or a count. Its last row may pass them.
 const PAGE_STEPS_MAX: usize = 16_000_000;
-/// The steps that such a page gets before it needs a permit for filters.
+/// The steps that a page with a filter, fields or a count gets before it needs a permit for filters.
 const BRIEF_STEPS: usize = 1_000_000;
 /// The steps that a plain page gets on the worker.
 const WORKER_STEPS: usize = 64 << 10;

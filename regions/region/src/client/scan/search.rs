@@ -18,7 +18,8 @@ use super::builder::RowVerdict;
 const SEARCH_BYTES_MAX: usize = 32 << 20;
 /// The longest time for which one query steps over the entries outside a token's keys.
 pub(super) const SKIPPING_MAX: Duration = Duration::from_secs(2);
-/// The number of such entries between two readings of the clock. A query with fewer never runs out of time.
+/// A query reads the clock each time it has skipped this many entries outside a token's keys. A query that skips fewer
+/// never runs out of time.
 const SKIPS_PER_READING: usize = 1 << 16;
 
 /// The entries that a page has covered.

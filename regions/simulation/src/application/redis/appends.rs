@@ -36,7 +36,7 @@ const WATCHERS: usize = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum AppendedList {
-    /// Only this region appends to it.
+    /// Only the given region appends to the list.
     OfRegion(RegionIndex),
     /// The bursts of all regions append to it.
     AtHome,

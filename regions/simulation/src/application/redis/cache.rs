@@ -20,7 +20,7 @@ use crate::coverage::PathKind;
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
 
-/// It holds about a quarter of the keys.
+/// The size limit of the cache, which is enough for about a quarter of the keys.
 const CACHE_BYTES: u64 = 3_000;
 const KEYS: u64 = 40;
 

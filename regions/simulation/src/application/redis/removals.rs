@@ -49,7 +49,7 @@ enum KeyCommand {
 #[derive(Default)]
 struct KnownNumbers {
     added: BTreeMap<u64, (SharedKey, RegionIndex)>,
-    /// In the end, it also gets the removals whose replies were lost.
+    /// The numbers that were removed. In the end, the set also gets the removals whose replies were lost.
     removed: BTreeSet<u64>,
     /// True if a command has found a wrong count.
     is_miscounted: bool,

@@ -18,7 +18,7 @@ const LATEST: u64 = u64::MAX;
 /// A stored item in memory.
 pub(in crate::collections) struct Decoded {
     pub(in crate::collections) state: Arc<ItemState>,
-    /// Its pages, until the next write takes them over.
+    /// The directory of the item's pages, until the next write takes it over.
     pub(in crate::collections) directory: Option<PageDirectory>,
     /// The most memory of the item's previous state that this one does not share.
     pub(in crate::collections) changed_bytes: usize,

@@ -15,7 +15,7 @@ use crate::keys::item_bytes::ItemBytes;
 pub struct ItemPin {
     cache: Arc<CollectionCache>,
     key: ItemBytes,
-    /// It is written under the cache's lock.
+    /// The least size that the pinned item counts as. It is written only under the cache's lock.
     bytes: AtomicUsize,
 }
 

@@ -16,7 +16,7 @@ pub(crate) struct Summary {
     pub(crate) clock_ms: u64,
     /// The amount of the records that the deadlines list.
     pub(crate) used: LedgerUse,
-    /// The first of those deadlines, unless there are no records.
+    /// The earliest deadline of a record. It has no meaning if there are no records.
     pub(crate) first_deadline_s: u32,
     /// The number of rows of deadlines that were ever written.
     pub(super) deadline_rows: u64,

@@ -24,9 +24,9 @@ const FETCHED_SHARE: usize = 4;
 /// The number of statements that have read the state in a database.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DatabaseReads {
-    /// Those of threads that [may wait](crate::allow_database_reads).
+    /// The number of statements from threads that [may wait](crate::allow_database_reads) for the database.
     pub background: u64,
-    /// Those of other threads.
+    /// The number of statements from threads that are not meant to wait for the database.
     pub inline: u64,
 }
 
