@@ -63,7 +63,7 @@ pub(crate) struct ApiRequest<'a> {
     pub(crate) path: Option<MatchedPath<'a>>,
     pub(crate) headers: &'a HeaderMap,
     pub(crate) payload: Payload,
-    /// It watches the credential once a client's request is admitted.
+    /// The guard ends an admitted request of a client when its credential ends.
     pub(crate) guard: &'a Guard,
     /// The memory of a mount's body. The context holds that of any other, but a mount's streams copy the context.
     pub(crate) reservation: Option<Reservation>,

@@ -130,7 +130,7 @@ impl Context {
         self.console.peers.get(&self.backend, self.principal(), peer, target)
     }
 
-    /// The same for another space that this region serves.
+    /// Returns the cached answer to `target` in `space`, another space that this region serves.
     pub(crate) fn cached_in<T: DeserializeOwned>(&self, space: &str, target: &str) -> Cached<T> {
         let target = format!("/spaces/{space}{target}");
         self.console.peers.get(

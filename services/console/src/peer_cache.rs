@@ -22,7 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 /// Another space gathers the reports of all its regions, which costs more and can take longer.
 const SPACE_REFRESH_INTERVAL: Duration = Duration::from_secs(4);
 const SPACE_TIMEOUT: Duration = Duration::from_secs(8);
-/// Its answer is forgotten after this time without a lookup, because this region may have left the space.
+/// Another space's answer is forgotten after this time without a lookup, because this region may have left the space.
 const SPACE_RETENTION: Duration = Duration::from_secs(10);
 
 /// A peer's latest answer. Without value and fault, the first call is still under way.

@@ -69,7 +69,7 @@ impl Context {
         self.has(Scope::Read)
     }
 
-    /// Writes of some items.
+    /// Returns true if the viewer may write at least some items.
     pub(crate) fn may_write_items(&self) -> bool {
         self.grants().before_conditions().allows_some_table(Scope::Write)
     }

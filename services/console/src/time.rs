@@ -18,7 +18,7 @@ const WEEKDAYS: &str = "thursday friday saturday sunday monday tuesday wednesday
 /// The meaning of a typed time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TypedTime {
-    /// No time.
+    /// The user has typed "never" or a word like it, such as "off".
     Never,
     /// A duration in ms.
     After(u64),

@@ -85,9 +85,9 @@ pub(crate) struct StoredRevision<'a> {
 /// The way in which the attachments' bytes are sent.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum AttachmentEncoding {
-    /// Inside the JSON.
+    /// The bytes are sent as Base64 inside the JSON.
     Base64,
-    /// As parts after the JSON.
+    /// The bytes are sent as separate parts after the JSON.
     Parts,
     /// Base64 for the bytes that the body holds, and stubs for the others.
     Base64IfStored,

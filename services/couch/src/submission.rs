@@ -39,9 +39,9 @@ pub(crate) struct Submission {
 /// The meaning of a submission's revision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RevisionMode {
-    /// It is the parent of a new revision.
+    /// The given revision is the parent of a new revision.
     Edit,
-    /// It is the submission's own: `new_edits=false`.
+    /// The given revision is the submission's own: `new_edits=false`.
     Replicate,
 }
 

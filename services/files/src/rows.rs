@@ -152,7 +152,7 @@ struct Quotes {
 #[derive(Clone, Copy, Debug)]
 enum CellState {
     Begins,
-    /// Only spaces so far.
+    /// The cell has only spaces so far.
     Spaces,
     Plain,
     Quoted,

@@ -37,12 +37,12 @@ pub(crate) struct CsvTable<R> {
 /// The typing of plain cells.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Cells {
-    /// Numbers and booleans as such, the rest as text.
+    /// Cells that spell numbers or booleans get those types, and all others are text.
     #[default]
     Inferred,
     /// Quoted cells as text, the others inferred.
     QuotedTexts,
-    /// All as text.
+    /// All cells are text.
     Texts,
 }
 

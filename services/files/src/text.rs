@@ -38,9 +38,9 @@ impl<R> core::fmt::Debug for DecodingReader<R> {
 /// The way to detect the encoding if the user names none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Detection {
-    /// By a byte order mark only: the text may hold any character.
+    /// Only a byte order mark tells the encoding, because the text may hold any character.
     MarkOnly,
-    /// Also by the first bytes: neither JSON nor a table holds NUL.
+    /// A byte order mark or the first bytes tell the encoding, because neither JSON nor a table holds NUL.
     MarkOrContent,
 }
 

@@ -11,7 +11,7 @@ const ARCHIVE_MAGIC: [u8; 4] = [0x6D, 0xE2, 0x99, 0x81];
 const ION_BINARY_MAGIC: [u8; 4] = [0xE0, 0x01, 0x00, 0xEA];
 const ION_TEXT_MARKER: &str = "$ion_";
 
-/// The shells print types as calls of these.
+/// The constructors with which MongoDB's shells print typed values, such as `ObjectId(…)`.
 const SHELL_CONSTRUCTORS: &str = "ObjectId ISODate Date NumberLong NumberInt NumberDecimal Long Int32 Double \
     Decimal128 BinData Binary Binary.createFromBase64 HexData UUID Timestamp DBRef Code MinKey MaxKey";
 /// The first words of a shell that is not told to be quiet.

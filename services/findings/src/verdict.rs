@@ -15,7 +15,7 @@ use crate::survey::ExaminedSpace;
 /// The state of the whole cluster. Its `Display` is a sentence.
 #[derive(Debug)]
 pub struct Verdict {
-    /// The first word.
+    /// The cluster's health, which is the first word of the sentence.
     pub health: Health,
     /// The number of members.
     pub regions: usize,
@@ -23,7 +23,7 @@ pub struct Verdict {
     pub regions_up: usize,
     /// The number of tables in all examined spaces.
     pub tables: usize,
-    /// The number of those in which some requests fail.
+    /// The number of tables in which some requests fail.
     pub tables_failing: usize,
 }
 

@@ -63,7 +63,7 @@ const TURN_REQUESTS: usize = 1_024;
 struct RedisConnection<'a> {
     server: Arc<ServerState>,
     admission: &'a Admission,
-    /// It is ready once the token has ended or the server stops.
+    /// A future that is ready once the token has ended or the server stops.
     ended: Pin<&'a mut dyn Future<Output = ()>>,
     stream: BufferedSocket,
     memory: ConnectionMemory,

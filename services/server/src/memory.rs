@@ -23,7 +23,8 @@ const ALLOCATOR_OPTIONS: [(&str, &str); 2] = [
 /// Below this bound, one request can take half the memory.
 const SCARCE_BYTES: usize = 512 << 20;
 
-/// These options then take precedence. With any delay, freed memory stays until the allocator next looks for it.
+/// The allocator's options that take precedence below `SCARCE_BYTES`. With any delay, freed memory stays until the
+/// allocator next looks for it.
 const SCARCE_ALLOCATOR_OPTIONS: [(&str, &str); 3] = [
     ("MIMALLOC_PURGE_DELAY", "0"),
     ("MIMALLOC_GENERIC_COLLECT", "100"),

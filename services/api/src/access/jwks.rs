@@ -41,7 +41,7 @@ const OUTAGE_CAUSES_MAX: usize = 8;
 #[derive(Debug)]
 pub(super) struct TrustedKeys {
     pub(super) set: KeySet,
-    /// It grows with each new set.
+    /// The number of this key set. Each new set gets a higher one.
     pub(super) generation: u64,
     /// The JWTs that these keys have verified.
     pub(super) verified: Mutex<VerifiedJwts>,

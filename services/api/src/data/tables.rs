@@ -187,9 +187,9 @@ pub(crate) fn compare(
 
 /// The meaning of a call's body.
 enum CallKind {
-    /// The command holds it.
+    /// The body is a definition, which the command holds.
     Definition,
-    /// It belongs to a PATCH, so its meaning depends on the table.
+    /// The body belongs to a PATCH, so its meaning depends on the table.
     Alteration,
     /// The call repeats the definition that created the table, or the one that it has moved away from.
     Repetition,

@@ -54,11 +54,12 @@ pub(crate) struct ClientConnection {
 #[derive(Debug)]
 pub(crate) enum Via {
     Listener,
-    /// It stands for the console while that reads another space. The viewer's limits do not count it.
+    /// The connection stands for the console while it reads another space. The viewer's limits do not count it.
     Console,
     /// It is an outsider's tunnel to the replication port.
     Port(Tunnel),
-    /// It stands for an outsider's client during one request. `hosts` are the names of that admin listener.
+    /// The connection stands for an outsider's client during one request. `hosts` are the names of the admin listener
+    /// that the client has called.
     Outsider {
         hosts: Vec<HostName>,
     },

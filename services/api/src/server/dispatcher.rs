@@ -27,7 +27,7 @@ pub(super) struct Dispatcher {
     /// The API of the region, or of a follower. Each running request has a reference.
     pub(super) api: ArcSwapOption<Api>,
     pub(super) sessions: SessionCodec,
-    /// Only a node has one.
+    /// The relay that passes requests to the holder of the lease. Only a node has a relay.
     relay: Option<NodeRelay>,
     startup: Mutex<Startup>,
     has_tokens: bool,

@@ -54,9 +54,9 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The longest waits for a client.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Timeouts {
-    /// For the next request.
+    /// The longest wait for the next request.
     pub(super) idle: Duration,
-    /// For the client to take more of a response.
+    /// The longest wait for the client to take more of a response.
     pub(super) stall: Duration,
 }
 

@@ -24,7 +24,7 @@ pub(super) struct Paced<S> {
     memory: Rc<ConnectionMemory>,
     /// The bytes that were read since the last pause.
     read_bytes: usize,
-    /// In HTTP/2, reading also pauses while a long head waits for memory.
+    /// The request heads that arrive over HTTP/2. Reading also pauses while a long head waits for memory.
     heads: Option<ArrivingHeads>,
 }
 

@@ -64,7 +64,7 @@ pub(super) struct NextHop<'a> {
     pub(super) pool: Rc<Upstreams>,
     /// The request's URI, as that process expects it.
     pub(super) uri: &'a Uri,
-    /// It replaces any header of that name that the client has sent.
+    /// The header that marks the request as relayed. It replaces any header of that name from the client.
     pub(super) mark: Mark,
     pub(super) cancelled: Cancelled,
 }

@@ -26,7 +26,7 @@ use crate::view::{NavSection, PageResult, Rendered};
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Listed {
     All,
-    /// Only these can fail over.
+    /// The list shows only tables with a home, because no others can fail over.
     WithHome,
 }
 

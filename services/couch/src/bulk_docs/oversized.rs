@@ -53,7 +53,7 @@ struct ArrivingDocument {
     /// True once its text is no longer kept.
     is_dropped: bool,
     bytes: usize,
-    /// These two never exceed what the parser would count.
+    /// The size of the document's JSON so far. Neither it nor `base64_bytes` exceeds what the parser would count.
     json_bytes: usize,
     base64_bytes: usize,
     /// The next bytes of a string that do not count as base64.

@@ -60,7 +60,7 @@ pub(crate) trait DocumentSource {
 /// Consecutive changes of a journal.
 pub(crate) struct JournalPart {
     pub(crate) touched: Vec<(Dot, Key)>,
-    /// The position after them.
+    /// The position after these changes.
     pub(crate) next: VersionVector,
 }
 
@@ -81,7 +81,7 @@ pub(crate) struct FeedStep {
     heads: std::vec::IntoIter<DocumentHead>,
     /// The sequence before `heads`.
     at: Sequence,
-    /// The sequence after them, and after the unchanged documents that follow.
+    /// The sequence after `heads`, and after the unchanged documents that follow.
     end: Sequence,
 }
 

@@ -42,7 +42,7 @@ const UUID: u8 = 4;
 /// The meaning of an object that names a type.
 enum Unwrapped {
     Plain(JsonText),
-    /// JSON has no such value.
+    /// The object stays wrapped, because JSON has no value of its type.
     Kept,
 }
 

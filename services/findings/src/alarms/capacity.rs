@@ -24,7 +24,7 @@ const REFUSALS_REPORTED: u64 = 10;
 const REFUSALS_LASTING_S: u64 = 30;
 /// The share of refused requests from which they are a warning.
 const REFUSALS_WARNING_PERCENT: u64 = 1;
-/// The share from which they are an error.
+/// The share of refused requests from which the alarm is an error.
 const REFUSALS_ERROR_PERCENT: u64 = 10;
 /// The largest items that an alarm names.
 const NAMED_ITEMS: usize = 3;

@@ -43,7 +43,7 @@ pub(crate) struct JsonOptions {
     encode_depth: usize,
     decode_depth: usize,
     digits: usize,
-    /// It tunes Redis's use of memory, and changes no result.
+    /// This option tunes the use of memory in Redis, and changes no result.
     keep_buffer: JsonSwitch,
     encode_invalid_numbers: JsonSwitch,
     decode_invalid_numbers: JsonSwitch,

@@ -30,7 +30,8 @@ const FULL_WAIT: Duration = Duration::from_secs(1);
 /// The memory that requests may always have, even before `AUTH`. Replies have as much.
 const OWN_BYTES: usize = 128 << 10;
 
-/// A long request reserves in such steps. With small ones, many would each hold a part and wait for the rest.
+/// A long request reserves memory in steps of this size. With small steps, many requests would each hold a part and
+/// wait for the rest.
 const STEP_BYTES: usize = 2 << 20;
 
 pub(super) struct ConnectionMemory {

@@ -18,7 +18,7 @@ use crate::error::{excerpt, integer, syntax};
 /// The scopes that show the connections of other tokens.
 const TO_LIST: &[Scope] = &[Scope::Read, Scope::Monitor, Scope::Operate];
 
-/// The scopes that act on them.
+/// The scopes that may act on the connections of other tokens.
 const TO_CONTROL: &[Scope] = &[Scope::Operate];
 
 #[derive(Clone, Copy, PartialEq, Eq)]

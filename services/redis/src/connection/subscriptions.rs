@@ -106,7 +106,7 @@ impl Subscriptions {
         }
     }
 
-    /// Its count leaves out the subscriptions that are `unconfirmed` yet.
+    /// Returns the reply that confirms a change of subscriptions. Its count leaves out the `unconfirmed` ones.
     fn confirmation(
         &self,
         by: SubscribeBy,

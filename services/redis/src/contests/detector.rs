@@ -24,7 +24,7 @@ const REPEATED: usize = 256;
 
 #[derive(Debug)]
 pub(super) struct ContestDetector {
-    /// They are apart from the locks, so that a lock for each job displaces no queue.
+    /// The keys of recent pops. They are kept apart from `locks`, so that a lock for each job displaces no queue.
     pops: LruCache<KeyDigest, AcquiredKey>,
     locks: LruCache<KeyDigest, AcquiredKey>,
     contests: BTreeMap<TableId, Contest>,

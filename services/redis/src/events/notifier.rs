@@ -45,13 +45,13 @@ struct Notifier<'a> {
 /// A key just before a write, as listeners know it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum EarlierKey {
-    /// It exists, or never had a deadline.
+    /// The key exists, or never had a deadline.
     Current,
-    /// It has expired, and they have yet to learn that.
+    /// The key has expired, and the listeners have yet to learn that.
     JustExpired,
-    /// They know that it has expired.
+    /// The listeners know that the key has expired.
     Expired,
-    /// The same, and the write is too late to change that.
+    /// The listeners know that the key has expired, and the write is too late to revive it.
     StaysExpired,
 }
 

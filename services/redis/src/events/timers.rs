@@ -39,11 +39,11 @@ pub(super) struct ExpiryTimers {
     region: RestrictedRegion,
     pub(super) schedule: ExpirySchedule,
     page: Option<LocalBoxFuture<'static, Option<DeadlinePage>>>,
-    /// It yields the next value of `committed_ms`.
+    /// A future that yields the next value of `committed_ms`.
     commit: Option<LocalBoxFuture<'static, u64>>,
     /// The notifier has this region's writes from before this time.
     committed_ms: u64,
-    /// The same for the writes of all regions.
+    /// The notifier has the writes of all regions from before this time.
     complete_ms: u64,
     /// The keys to invalidate once more, each with its time. A home with a slower clock may still have served them.
     repeats: VecDeque<(u64, DatabaseKey)>,

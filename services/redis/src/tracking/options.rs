@@ -10,14 +10,14 @@ use crate::error::{excerpt, integer, syntax};
 /// The keys that a connection tracks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum TrackingMode {
-    /// All that it reads.
+    /// The connection tracks every key that it reads.
     #[default]
     Reads,
-    /// Those that it reads after `CLIENT CACHING YES`.
+    /// The connection tracks only the keys that it reads after `CLIENT CACHING YES`.
     OptIn,
-    /// All that it reads, except after `CLIENT CACHING NO`.
+    /// The connection tracks every key that it reads, except after `CLIENT CACHING NO`.
     OptOut,
-    /// All with one of its prefixes.
+    /// The connection tracks every key that begins with one of its prefixes.
     Broadcast,
 }
 

@@ -41,7 +41,7 @@ pub(crate) struct TrackingTable {
     /// The pairs of a key and a client.
     items: usize,
     name_bytes: usize,
-    /// 0 is no limit.
+    /// The most keys that the table tracks. 0 means no limit.
     keys_max: usize,
     bytes_max: usize,
     invalidations: Vec<Invalidation>,

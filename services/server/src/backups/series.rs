@@ -16,7 +16,7 @@ use super::{BackupFault, Repository, RetryTime};
 
 /// The form of the time in a name, with zeros for digits.
 const TIME: &str = "00000000T000000Z";
-/// The same for an extra backup.
+/// The form of the time in the name of an extra backup.
 const EXTRA_TIME: &str = "00000000T000000Z.extra-000";
 
 /// The cause of a scheduled backup.

@@ -119,7 +119,7 @@ struct LastTotal {
 #[derive(Debug)]
 struct LastTotals {
     slots: u64,
-    /// It is created for the first total.
+    /// The temporary file, which is created when the first total is stored.
     file: Option<File>,
 }
 

@@ -19,9 +19,9 @@ use crate::unshipped::effect::ExportedEffect;
 pub struct ExportSummary {
     /// The changes that the cluster lacks.
     pub changes: u64,
-    /// Those that the journal no longer holds.
+    /// The number of `changes` that the journal no longer holds.
     pub changes_not_in_journal: u64,
-    /// Those in the journal that hold no user's data, and so have no line.
+    /// The number of `changes` in the journal that hold no user's data, and so have no line.
     pub internal_changes: u64,
     /// The lines.
     pub writes: u64,

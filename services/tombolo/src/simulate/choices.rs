@@ -33,7 +33,7 @@ pub(super) fn fixed(arguments: &Simulate) -> Option<FixedChoices> {
     })
 }
 
-/// Returns those flags as a command has them.
+/// Returns the flags that fix a world's choices, as they are typed on the command line.
 pub(super) fn flags(arguments: &Simulate) -> String {
     let flags = [
         workloads(arguments).map(|(flag, _)| flag),

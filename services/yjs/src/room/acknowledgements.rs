@@ -82,7 +82,8 @@ impl Room {
         Ok(())
     }
 
-    /// Also returns false if there is no memory to find out, because a reader must not hold up the room.
+    /// Returns true if the document already has all of `update`. Returns false if there is no memory to find out,
+    /// because a reader must not hold up the room.
     async fn has_all_of(&mut self, update: Bytes) -> Result<bool, CloseCause> {
         let mut memory = StepMemory::new(&self.account);
         if memory.try_cover(StepSize { read_bytes: update.len(), sent_bytes: 0 }).is_err() {

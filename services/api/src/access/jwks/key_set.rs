@@ -42,7 +42,7 @@ pub enum KeySetError {
     /// It is the document that names the key set.
     #[error("it is not a JSON Web Key Set, but a discovery document; use the URL in its jwks_uri")]
     Discovery,
-    /// It is anything else.
+    /// The text is no key set for any other reason.
     #[error("it is not a JSON Web Key Set")]
     Other,
 }

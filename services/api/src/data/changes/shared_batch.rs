@@ -33,7 +33,7 @@ pub(super) struct SharedChange {
 #[derive(Debug)]
 pub(super) struct SharedPosition {
     pub(super) vector: VersionVector,
-    /// Its text for the streams without stranded changes.
+    /// The encoded `vector`, as streams without stranded changes send it.
     pub(super) text: String,
 }
 

@@ -42,10 +42,10 @@ pub(super) struct TailReader {
 /// The newest batches.
 #[derive(Debug)]
 pub(super) struct Recent {
-    /// Consecutive, the oldest first.
+    /// The batches are consecutive, and the oldest comes first.
     batches: VecDeque<Arc<SharedBatch>>,
     weight: usize,
-    /// The position after them.
+    /// The feed's position after the last of `batches`.
     end: VersionVector,
     cache: Arc<Semaphore>,
     cache_bytes: usize,

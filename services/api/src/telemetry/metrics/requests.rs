@@ -24,7 +24,7 @@ pub(crate) struct RequestMetrics {
     pub(crate) refusals: [Throttle; AccessRefusal::ALL.len()],
     /// Applications' requests that were refused for lack of room, by code.
     shortages: [IntCounter; Shortage::CODES.len()],
-    /// Those of them that got no status of 500 or above.
+    /// The requests in `shortages` that got no status of 500 or above.
     shortages_below_500: IntCounter,
     /// Indexed by route. An unknown one follows the known, and mounts come last.
     routes: Vec<RouteMetrics>,
@@ -34,9 +34,9 @@ pub(crate) struct RequestMetrics {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ApplicationCounts {
     pub(crate) requests: u64,
-    /// Those that got a status of 500 or above, or were refused for lack of room.
+    /// The number of requests that got a status of 500 or above, or were refused for lack of room.
     pub(crate) errors: u64,
-    /// Those that were refused for lack of room, in the order of [`Shortage::CODES`].
+    /// The numbers of requests that were refused for lack of room, in the order of [`Shortage::CODES`].
     pub(crate) refused: [u64; Shortage::CODES.len()],
 }
 

@@ -65,7 +65,7 @@ pub(in crate::data) trait ItemExt {
     fn is_editable(&self) -> bool;
     /// The value, or all siblings.
     fn values(&self) -> Vec<&Json>;
-    /// Those values for reading, each with the number of bytes that are left out. A plain string has no quotes.
+    /// Returns the value or the siblings as text, each with the number of bytes left out. A plain string has no quotes.
     fn shown_values(&self, table: &Table) -> Vec<(String, u64)>;
 }
 

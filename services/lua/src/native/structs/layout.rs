@@ -31,7 +31,7 @@ pub(super) struct StructField {
     pub(super) kind: StructKind,
     /// The bytes before it that align it.
     pub(super) padding: usize,
-    /// It is 0 if it depends on the value.
+    /// The field's size in bytes, or 0 if the size depends on the value.
     pub(super) size: usize,
 }
 

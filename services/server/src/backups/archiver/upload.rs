@@ -22,7 +22,7 @@ const PIECES_PER_CHECK: u32 = 30;
 /// The pieces of one archive that the bucket has.
 #[derive(Debug)]
 pub(super) struct UploadedPieces {
-    /// The number of those with frames.
+    /// The number of uploaded pieces that have frames.
     count: usize,
     /// The empty ones, oldest first.
     empty: Vec<PieceName>,

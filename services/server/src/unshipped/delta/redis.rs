@@ -38,7 +38,7 @@ struct ExportedElement {
     /// The offsets of the bits of one block that are set.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     ones: Vec<usize>,
-    /// Those that are cleared.
+    /// The offsets of the bits of one block that are cleared.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     zeros: Vec<usize>,
     /// The registers of one block, as a string for `PFMERGE`.

@@ -31,7 +31,7 @@ const RESOLVED_INPUTS: &str = "the inputs of items that the function has resolve
 #[derive(Clone, Copy)]
 pub(super) enum ItemForm {
     Whole,
-    /// Only its value, for a cluster with members of an earlier release.
+    /// The file holds only the item's value, for a cluster with members of an earlier release.
     Values,
 }
 

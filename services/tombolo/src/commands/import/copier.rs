@@ -35,7 +35,7 @@ pub(super) struct Copier<'a> {
     target: &'a mut Server,
     /// It exists while the source is followed.
     watcher: Option<&'a mut SourceWatcher>,
-    /// Without it, no write waits for other regions.
+    /// The pacer makes writes wait for other regions. Without a pacer, no write waits.
     pacer: Option<&'a Pacer>,
     bar: &'a ProgressBar,
     /// The result for each key so far.

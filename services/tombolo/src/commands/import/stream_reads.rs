@@ -43,7 +43,7 @@ impl<'a> PendingRows<'a> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum PendingEntries {
     All,
-    /// Only those that the stream still holds. No command can copy the others.
+    /// The digest covers only pending entries that the stream still holds. No command can copy the others.
     Held {
         /// The number of entries that may be read at once.
         per_read: usize,

@@ -30,7 +30,7 @@ pub(super) type SourceKey = (u32, Bytes);
 pub(super) enum Repair {
     /// Delete the keys that the source lacks.
     Delete,
-    /// Also copy all keys.
+    /// Delete the keys that the source lacks, and copy all keys.
     DeleteAndCopy,
 }
 

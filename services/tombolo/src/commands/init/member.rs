@@ -33,7 +33,7 @@ const OWN_SETTINGS: [(&str, &str); 8] = [
 pub(super) struct MemberFile {
     pub(super) path: PathBuf,
     pub(super) settings: Settings,
-    /// Only what the file sets. Written defaults would no longer follow the machine's memory.
+    /// The values that the file itself sets. Defaults, if written back, would stop following the machine's memory.
     written: Table,
 }
 

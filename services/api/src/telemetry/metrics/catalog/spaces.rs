@@ -8,7 +8,7 @@ use tombolo_replication::space::{CopyState, Space, SpaceName, Spaces};
 
 /// The sections that describe the process.
 const PROCESS_SECTIONS: [&str; 2] = ["Identity provider", "Process and TLS"];
-/// The starts of the names of further such metrics.
+/// The prefixes of metrics that describe the process, but lie outside `PROCESS_SECTIONS`.
 const PROCESS_NAMES: [&str; 7] = [
     "tombolo_build_info",
     "tombolo_collection_cache_bytes",

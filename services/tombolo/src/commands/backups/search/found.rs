@@ -23,7 +23,7 @@ pub(crate) struct FoundBackup<'a> {
     /// The time of that state.
     pub(crate) end_ms: u64,
     pub(crate) is_in_future: bool,
-    /// It always includes the archive, because a first backup may have no change of its own.
+    /// The lineage of the backup and its archive. A first backup alone may have no change of its own.
     pub(crate) lineage: Lineage,
     /// The number of all changes up to the end of its archive.
     pub(super) changes: u64,

@@ -22,7 +22,7 @@ const PREFIX_BYTES: usize = 256;
 /// The life of a temporary key after its latest piece.
 const TEMPORARY_S: &[u8] = b"600";
 
-/// In a temporary name, it stands between the key and a time.
+/// The text between the key and a time in the name of a temporary key.
 const TEMPORARY_MARK: &str = ":tombolo-import:";
 
 pub(in crate::commands::import) fn is_temporary(name: &[u8]) -> bool {

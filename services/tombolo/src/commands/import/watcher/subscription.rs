@@ -13,7 +13,7 @@ use super::dirty::DirtyKeys;
 use crate::commands::import::connection::{RespConnection, reason};
 use crate::failure::CliError;
 
-/// It matches the channels of both `K` and `E`, so either letter will do.
+/// The pattern matches the channels of both `K` and `E` in `notify-keyspace-events`, so either letter will do.
 const PATTERN: &str = "__key*@*__:*";
 /// The pause after a read, unless it has found at least [`BUSY_EVENTS`].
 const READ_PAUSE: Duration = Duration::from_millis(50);
