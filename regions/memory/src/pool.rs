@@ -115,7 +115,7 @@ impl PoolPermit {
         self.user.clone()
     }
 
-    /// Counts it for a user who has logged in after it was taken. It stays with its first user.
+    /// Counts the permit for a user who has logged in after it was taken. A permit stays with its first user.
     pub fn assign(&mut self, user: Option<UserId>) -> Result<(), ShareExhausted> {
         let (None, Some(user)) = (&self.user, user) else { return Ok(()) };
         let mut holdings = self.pool.holdings();

@@ -97,7 +97,7 @@ impl Reservation {
         &self.account
     }
 
-    /// Counts it for another user from now on, even beyond that user's share.
+    /// Counts the reservation for another user from now on, even beyond that user's share.
     pub fn set_user(&mut self, user: Option<UserId>) {
         if user != self.account.user {
             self.count_for_user(0);

@@ -54,9 +54,9 @@ pub enum Accepted<T> {
 /// An end of a connection between regions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HandshakeSide {
-    /// The region that opened it.
+    /// The region that opened the connection.
     Dialler,
-    /// The region that accepted it.
+    /// The region that accepted the connection.
     Listener,
 }
 

@@ -64,7 +64,7 @@ pub struct Holder {
     pub epoch: u32,
     /// The copies of its acknowledged writes.
     pub redundancy: Redundancy,
-    /// True if it promised that acknowledged writes outlive it.
+    /// True if the holder promised that its acknowledged writes survive a failover.
     pub survives_failover: bool,
 }
 

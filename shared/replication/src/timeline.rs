@@ -21,7 +21,7 @@ const AGE_PER_GAP: u64 = 4;
 pub struct TimelineMark {
     /// The clocks at that time.
     pub clocks: Clocks,
-    /// The changes applied by then.
+    /// The changes that the region had applied at that time.
     pub applied: VersionVector,
 }
 

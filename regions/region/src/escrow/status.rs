@@ -39,7 +39,7 @@ struct CounterQueue {
     calls: usize,
     /// The sum of their decrements that can be covered.
     wanted: i128,
-    /// Lets one call at a time ask the peers, for all of them.
+    /// Lets one call at a time ask the peers, on behalf of all waiting calls.
     turn: Arc<Semaphore>,
     latest: Option<BorrowingRound>,
 }

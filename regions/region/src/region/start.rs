@@ -107,7 +107,7 @@ impl Region {
         Self::start_in(process, disk, settings, engine).await
     }
 
-    /// Does the same in the given process, which may know a list of spaces.
+    /// Starts a region like `start_with`, but in the given process, which may know a list of spaces.
     pub async fn start_in(
         process: Process,
         disk: Arc<dyn Disk>,

@@ -52,9 +52,9 @@ impl Unloaded {
 /// The place of a read item in the order of eviction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Retention {
-    /// It was asked for by key, and is evicted last.
+    /// A read has asked for the item by its key, so it is evicted last.
     Recent,
-    /// A scan has met it. It is evicted first, so that the scan does not empty the cache.
+    /// A scan has met the item. It is evicted first, so that the scan does not empty the cache.
     Scanned,
 }
 

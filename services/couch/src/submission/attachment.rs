@@ -56,7 +56,7 @@ enum Encoding {
     Gzip,
 }
 
-/// serde borrows a `Cow` only if it is a field of its own.
+/// A string in Base64. It has its own type because serde borrows a `Cow` only if that is a field by itself.
 #[derive(Deserialize)]
 struct Base64<'a>(#[serde(borrow)] Cow<'a, str>);
 

@@ -60,7 +60,7 @@ struct ArchiverState {
     open: Option<Vec<Arc<OpenArchive>>>,
     /// The finished backups, by their folders.
     ranges: BTreeMap<String, BackupRange>,
-    /// The time at which the repository last gave all of them.
+    /// The time at which all `ranges` were last read from the repository.
     ranges_read_at: Option<Instant>,
     is_writing_failed: bool,
     is_upload_failed: bool,

@@ -50,7 +50,7 @@ impl fmt::Debug for Bucket {
 /// The reason why a backup was not downloaded.
 #[derive(Debug, thiserror::Error)]
 pub enum DownloadError {
-    /// The bucket does not give it.
+    /// The backup cannot be read from the bucket.
     #[error(transparent)]
     Backup(#[from] BackupFault),
     /// Its copy cannot be written.

@@ -18,7 +18,7 @@ use super::{
 pub struct BatchPlace {
     /// The batch's key, from which the keys of all its sub-batches are derived.
     pub batch: IdempotencyKeyHash,
-    /// The number of entries before it.
+    /// The number of the table's entries before this place.
     pub start: usize,
 }
 

@@ -19,7 +19,7 @@ use crate::error::{Obstacle, RequestError, SubmitError, TableError};
 pub struct MovePreview {
     /// The table's home after the move.
     pub home: RegionId,
-    /// The epoch after it. A move that does nothing keeps the present one.
+    /// The table's epoch after the move. A move that does nothing keeps the present one.
     pub epoch: u32,
     /// The regions that would be deposed.
     pub deposed: BTreeSet<RegionId>,

@@ -52,7 +52,8 @@ impl Link {
         self.close_inbound_if(|inbound| inbound.replica != replica);
     }
 
-    /// Does the same for a third region's report. That may be outdated, so it closes only a silent connection.
+    /// Closes an inbound connection of another incarnation than a third region reports. The report may be outdated, so
+    /// only a silent connection is closed.
     pub(super) fn close_silent_inbound_of_other(&self, replica: ReplicaId) {
         self.close_inbound_if(|inbound| inbound.is_silent && inbound.replica != replica);
     }

@@ -19,7 +19,7 @@ const STRANDED: &str = "a failover left this write unreplicated, and the item ha
 
 /// The fate of an answer of the leader.
 pub(in crate::client) enum Confirmation {
-    /// The client may have it.
+    /// The answer may be sent to the client.
     Stands,
     /// Nothing was written, and what was read may be void. The next home must decide again.
     ReignEnded,

@@ -29,9 +29,9 @@ const FEW_CANDIDATES: usize = 32;
 pub(super) enum RowVerdict {
     /// The page covers the row.
     Examined,
-    /// The next page begins with it.
+    /// The page is full, and the next page begins with this row.
     PageFull,
-    /// The next stage begins with it.
+    /// The scan pauses, and its next stage begins with this row.
     Paused,
 }
 

@@ -40,7 +40,7 @@ enum AppendedList {
     OfRegion(RegionIndex),
     /// The bursts of all regions append to it.
     AtHome,
-    /// The watchers append to it.
+    /// The watchers append to the list.
     Watched,
 }
 

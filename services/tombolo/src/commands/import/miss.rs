@@ -5,11 +5,11 @@ use crate::output::plain;
 
 /// The reason why a key was not read or not written.
 pub(super) enum Miss {
-    /// It has expired or was deleted.
+    /// The key has expired or was deleted.
     Gone,
     /// A read was answered with this error.
     Unreadable(String),
-    /// The target cannot hold it.
+    /// The target cannot hold the key.
     Refused(String),
     /// No other key can be copied either.
     Stopped(CliError),
