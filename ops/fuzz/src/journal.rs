@@ -6,12 +6,12 @@
 use std::sync::Arc;
 
 use tombolo_protocol::{
-    JoinedItem, JournalFrame, JournalRecord, Protocols, TokenFile, change_dot, change_stamp,
-    decode_catalog, decode_change, decode_committed, decode_exceptions, decode_item_diff,
-    decode_joined_item, decode_ledger_record, decode_position, decode_row, decode_void_write,
-    decode_voter_record, encode_catalog, encode_committed, encode_exceptions, encode_item_diff,
-    encode_joined_item, encode_ledger_record, encode_position, encode_row, encode_void_write,
-    encode_voter_record, row_is_contested,
+    JoinedItem, JournalFrame, JournalRecord, TokenFile, change_dot, change_stamp, decode_catalog,
+    decode_change, decode_committed, decode_exceptions, decode_item_diff, decode_joined_item,
+    decode_ledger_record, decode_position, decode_row, decode_void_write, decode_voter_record,
+    encode_catalog, encode_committed, encode_exceptions, encode_item_diff, encode_joined_item,
+    encode_ledger_record, encode_position, encode_row, encode_void_write, encode_voter_record,
+    row_is_contested,
 };
 use tombolo_simulation::disk::SimulatedDisk;
 use tombolo_storage::backup::archive::{PieceName, PieceReader};
@@ -154,7 +154,7 @@ fn payload(bytes: &[u8]) {
                 match decode_joined_item(record) {
                     Ok(JoinedItem { item, state }) => check_round_trip(
                         &(item, state),
-                        |(item, state)| encode_joined_item(item, state, Protocols::SUPPORTED.max),
+                        |(item, state)| encode_joined_item(item, state),
                         |bytes| decode_joined_item(bytes).map(|joined| (joined.item, joined.state)),
                     ),
                     Err(error) => check_error(&error),

@@ -25,9 +25,7 @@ use tombolo_replication::reconciler::{Compare, Compared, Offer, Offered};
 use tombolo_replication::state_transfer::{Pull, PullAll, Pulled, TransferProgress};
 use tombolo_replication::{RunningHash, StreamPosition};
 
-pub use self::codec::{
-    FRAME_HEADER_BYTES, FrameError, FrameHeader, decode_frame, encode_frame, encode_frame_for,
-};
+pub use self::codec::{FRAME_HEADER_BYTES, FrameError, FrameHeader, decode_frame, encode_frame};
 pub use self::forward::{Forward, Forwarded};
 pub use self::members::{MemberAction, MemberReply};
 pub use self::part::{FrameAssembler, FramePart, split_frame};
@@ -48,10 +46,9 @@ pub enum Frame {
         /// The human-readable reason.
         detail: String,
     },
-    /// Consecutive changes of one stream.
+    /// Consecutive changes of one stream, in a state transfer or in a file.
     Batch(BatchFrame),
-    /// The base vector of the next relative batches, since
-    /// [`Protocols::WITH_BASE_VECTORS`](crate::Protocols::WITH_BASE_VECTORS).
+    /// The base vector of the next relative batches.
     Base {
         /// The changes that the sender has applied.
         vector: VersionVector,
@@ -89,8 +86,7 @@ pub enum Frame {
     },
     /// The sender has durably applied `vector`.
     Acknowledge {
-        /// The acknowledged changes. Without an echo, it may omit entries that this connection has acknowledged,
-        /// since [`Protocols::WITH_SHORT_ACKNOWLEDGEMENTS`](crate::Protocols::WITH_SHORT_ACKNOWLEDGEMENTS).
+        /// The acknowledged changes. Without an echo, it may omit entries that this connection has acknowledged.
         vector: VersionVector,
         /// The echo of the latest heartbeat, if this frame answers one.
         echo: Option<Echo>,
@@ -140,8 +136,7 @@ pub enum Frame {
     Pull(Pull),
     /// The response to a pull.
     Pulled(Pulled),
-    /// A request for a stream of parts, since
-    /// [`Protocols::WITH_STREAMED_TRANSFER`](crate::Protocols::WITH_STREAMED_TRANSFER), like the next three.
+    /// A request for a stream of parts.
     PullAll(PullAll),
     /// A request that the donor send batches of all streams, until the connection ends.
     Follow {

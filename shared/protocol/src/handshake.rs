@@ -55,19 +55,6 @@ impl Protocols {
     /// dialer refuses that. The listener's own refusal would not tell its release.
     pub const OFFERED: Self = Self { min: 1, ..Self::SUPPORTED };
 
-    /// The first protocol in which batches and journal frames may have a [base](crate::BaseVector).
-    pub const WITH_BASE_VECTORS: u8 = 5;
-
-    /// The first protocol in which an [acknowledgement](crate::Frame::Acknowledge) may omit entries.
-    pub const WITH_SHORT_ACKNOWLEDGEMENTS: u8 = 5;
-
-    /// The first protocol in which a donor [streams](crate::Frame::PullAll) its state and its log.
-    pub const WITH_STREAMED_TRANSFER: u8 = 5;
-
-    /// The first protocol with [short rows](crate::encode_row_for), [item diffs](crate::encode_item_diff) and
-    /// keepalives in a comparison.
-    pub const WITH_LARGE_JOINS: u8 = 5;
-
     /// The first protocol in which a replication connection begins with [padding](crate::Frame::Padding).
     pub const WITH_PADDING: u8 = 7;
 

@@ -6,7 +6,7 @@ use tombolo_replication::{ItemKey, Key, TableId};
 use crate::envelope::{append, decode_exact, strip_version, take};
 use crate::rules::require;
 use crate::wire::JoinedV1;
-use crate::{DecodeError, EncodeError, decode_row, encode_row, encode_row_for};
+use crate::{DecodeError, EncodeError, decode_row, encode_row, encode_short_row};
 
 const VERSION: u8 = 1;
 const WHAT: &str = "joined item";
@@ -20,13 +20,9 @@ pub struct JoinedItem {
     pub state: ItemState,
 }
 
-/// Encodes an item's state after a join, for readers of `protocol`.
-pub fn encode_joined_item(
-    item: &ItemKey,
-    state: &ItemState,
-    protocol: u8,
-) -> Result<Vec<u8>, EncodeError> {
-    append_item(vec![VERSION], item, &encode_row_for(state, protocol)?)
+/// Encodes an item's state after a join.
+pub fn encode_joined_item(item: &ItemKey, state: &ItemState) -> Result<Vec<u8>, EncodeError> {
+    append_item(vec![VERSION], item, &encode_short_row(state)?)
 }
 
 /// The inverse of [`encode_joined_item`].

@@ -81,8 +81,7 @@ pub use exceptions::{decode_exceptions, encode_exceptions};
 pub use frame::{
     BatchFrame, Echo, FRAME_HEADER_BYTES, Forward, Forwarded, Frame, FrameAssembler, FrameError,
     FrameHeader, FramePart, Hello, MemberAction, MemberReply, Publication, Purpose, RefusalCode,
-    TableAction, TableReply, TableRequest, Welcome, decode_frame, encode_frame, encode_frame_for,
-    split_frame,
+    TableAction, TableReply, TableRequest, Welcome, decode_frame, encode_frame, split_frame,
 };
 pub use handshake::{
     HandshakeRefusal, Protocols, ReleaseTooOld, evidence_from_refusal, initial_donor,
@@ -108,7 +107,7 @@ pub use probe::{Probe, ProbeReply};
 pub use redis_acquisitions::{KeyDigest, RedisAcquisitions};
 pub use redis_message::RedisMessage;
 pub use row::{
-    decode_row, encode_row, encode_row_for, row_has_deadline, row_is_contested, row_is_tentative,
+    decode_row, encode_row, encode_short_row, row_has_deadline, row_is_contested, row_is_tentative,
 };
 pub use session::{
     SessionKey, SessionToken, SessionTokenError, TOKEN_BYTES_MAX, decode_session, encode_session,

@@ -15,7 +15,7 @@ use crate::settled::{decode_row_decisions, encode_row_decisions, load_decisions}
 use crate::tentative::{decode_and_apply, decode_undo_log, encode_writes};
 use crate::types::{self, RowOrigin};
 use crate::wire::{RowV1, raw};
-use crate::{DecodeError, EncodeError, Protocols, deadline};
+use crate::{DecodeError, EncodeError, deadline};
 
 pub(crate) const VERSION: u8 = 1;
 /// The version of a row that uses its file's shared replica table.
@@ -40,11 +40,11 @@ pub fn encode_row(state: &ItemState) -> Result<Vec<u8>, EncodeError> {
     )
 }
 
-/// Works like [`encode_row`], for a peer or a journal of `protocol`. An item with an undo log is encoded once and not
-/// twice, if the reader gets exactly its state by applying the writes.
-pub fn encode_row_for(state: &ItemState, protocol: u8) -> Result<Vec<u8>, EncodeError> {
+/// Works like [`encode_row`], for a peer or a journal. An item with an undo log is encoded once and not twice,
+/// if the reader gets exactly its state by applying the writes.
+pub fn encode_short_row(state: &ItemState) -> Result<Vec<u8>, EncodeError> {
     match state.undo_log() {
-        Some(undo) if protocol >= Protocols::WITH_LARGE_JOINS && undo.clone().redo() == *state => {
+        Some(undo) if undo.clone().redo() == *state => {
             let base = encode_without_undo_log(&undo.base)?;
             encode_writes(
                 append(WHAT, header(BASE_AND_WRITES, state), &BaseRow(&base))?,

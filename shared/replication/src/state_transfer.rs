@@ -12,8 +12,8 @@
 //! the first join until it has applied every change that the parts have seen. It persists this goal before it
 //! joins a part that depends on it.
 //!
-//! A donor of protocol 5 streams the parts, so that the link's bandwidth is the limit. An earlier one answers one
-//! pull in each round trip. Parts that arrive during a merge share the next one.
+//! The recipient asks for the head, and then once for all other parts. The donor streams those, so that the link's
+//! bandwidth is the limit. Parts that arrive during a merge share the next one.
 
 mod ahead;
 pub mod coordinator;
@@ -58,7 +58,7 @@ pub enum Input {
 /// An action that a state transfer requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Network: send this request to the donor.
+    /// Network: ask the donor for its head.
     Pull(Pull),
     /// Network: ask the donor to stream all remaining parts.
     PullAll(PullAll),
@@ -96,17 +96,6 @@ enum TransferStage {
     Done,
 }
 
-/// The way in which the parts are requested on the current connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Pace {
-    /// Each part needs a pull, because the donor is not known to stream.
-    OneByOne,
-    /// The next request can ask for all parts.
-    CanStream,
-    /// The donor sends all parts unasked.
-    Streaming,
-}
-
 /// The recipient's state machine for a transfer from one donor.
 #[derive(Debug)]
 pub struct StateTransfer {
@@ -116,7 +105,8 @@ pub struct StateTransfer {
     wanted: VecDeque<PartSelector>,
     /// The number and the selector of the next part. It is set until the last part has arrived.
     pulling: Option<(u64, PartSelector)>,
-    pace: Pace,
+    /// True once the current connection has asked for all remaining parts.
+    is_streaming: bool,
     ready: ReceivedParts,
     /// The items and idempotency records that have arrived.
     received: u64,
@@ -137,7 +127,7 @@ impl StateTransfer {
             head: None,
             wanted: wanted.into_iter().collect(),
             pulling: None,
-            pace: Pace::OneByOne,
+            is_streaming: false,
             ready: ReceivedParts::default(),
             received: 0,
             is_merging: false,
@@ -185,16 +175,6 @@ impl StateTransfer {
         self.ready.has_room()
     }
 
-    /// Returns true if the donor streams on the current connection.
-    pub fn can_stream(&self) -> bool {
-        self.pace != Pace::OneByOne
-    }
-
-    /// Records that a connection has opened or closed, and whether the donor now streams.
-    pub fn set_can_stream(&mut self, can_stream: bool) {
-        self.pace = if can_stream { Pace::CanStream } else { Pace::OneByOne };
-    }
-
     /// Returns the initial actions.
     pub fn begin(&mut self) -> Vec<Output> {
         let mut outputs = Vec::new();
@@ -211,6 +191,7 @@ impl StateTransfer {
         match (input, self.stage) {
             (Input::Pulled(pulled), TransferStage::Pulling) => self.pulled(pulled)?,
             (Input::Disconnected, TransferStage::Pulling) => {
+                self.is_streaming = false;
                 if let Some((_, part)) = self.pulling.take() {
                     self.wanted.push_front(part);
                 }
@@ -249,14 +230,12 @@ impl StateTransfer {
             self.requests += 1;
             self.pulling = Some((self.requests, part.clone()));
             let request = self.requests;
-            match self.pace {
-                Pace::OneByOne => out.push(Output::Pull(Pull { request, part })),
-                Pace::CanStream => {
-                    self.pace = Pace::Streaming;
-                    let parts = [part].into_iter().chain(self.wanted.iter().cloned()).collect();
-                    out.push(Output::PullAll(PullAll { request, parts }));
-                }
-                Pace::Streaming => {}
+            if part == PartSelector::StateHead {
+                out.push(Output::Pull(Pull { request, part }));
+            } else if !self.is_streaming {
+                self.is_streaming = true;
+                let parts = [part].into_iter().chain(self.wanted.iter().cloned()).collect();
+                out.push(Output::PullAll(PullAll { request, parts }));
             }
         }
         let is_over = self.pulling.is_none() && !self.is_merging;

@@ -19,7 +19,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
 use tombolo_protocol::{
     DecodeError, EncodeError, FRAME_HEADER_BYTES, Frame, FrameError, FrameHeader, HandshakeRefusal,
-    Protocols, RefusalCode, ReleaseTooOld, decode_frame, encode_frame,
+    RefusalCode, ReleaseTooOld, decode_frame, encode_frame,
 };
 use tombolo_replication::timeouts::PROGRESS_BYTES;
 use tombolo_storage::Lease;
@@ -246,8 +246,6 @@ pub(crate) struct FrameWriter {
     bytes_written: Rc<Cell<u64>>,
     /// The size above which a frame is split, if this direction carries items.
     part_bytes: Option<NonZeroUsize>,
-    /// The protocol for which rows are encoded.
-    protocol: u8,
     /// The source of [`Self::outdated`], on a real connection that this region has dialled.
     pub(super) outdated: Option<Task>,
     /// A frame waits while this is lapsed. Another node may speak for the region by then.
@@ -256,14 +254,7 @@ pub(crate) struct FrameWriter {
 
 impl FrameWriter {
     pub(crate) fn new(half: Box<dyn AsyncWrite + Unpin>) -> Self {
-        Self {
-            half,
-            bytes_written: Rc::default(),
-            part_bytes: None,
-            protocol: Protocols::SUPPORTED.min,
-            outdated: None,
-            lease: None,
-        }
+        Self { half, bytes_written: Rc::default(), part_bytes: None, outdated: None, lease: None }
     }
 
     /// Returns, once, a future that ends when the connection should be replaced, because TLS has been turned on

@@ -82,7 +82,7 @@ async fn dial_with(
                 reader.accept_parts();
             }
             if purpose.dialer_sends_items() {
-                writer.send_parts(welcome.protocol);
+                writer.send_parts();
             }
             Ok((reader, writer, welcome))
         }

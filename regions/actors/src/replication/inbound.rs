@@ -15,7 +15,7 @@ use arc_swap::ArcSwap;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{sleep, timeout};
 use tombolo_causality::{ReplicaId, VersionVector};
-use tombolo_protocol::{BaseVector, Echo, Frame, MemberReply, Protocols, RefusalCode, TableReply};
+use tombolo_protocol::{BaseVector, Echo, Frame, MemberReply, RefusalCode, TableReply};
 use tombolo_replication::intake::Input;
 use tombolo_replication::lag::HeartbeatDelay;
 use tombolo_replication::state_transfer::EndOfLog;
@@ -41,8 +41,6 @@ pub(crate) struct InboundConnection {
     pub(crate) link: Arc<Link>,
     /// The replica named in the peer's hello.
     pub(crate) peer_replica: ReplicaId,
-    /// The negotiated protocol.
-    pub(crate) protocol: u8,
     pub(crate) links: Arc<Links>,
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) commits: CommitWatch,
@@ -169,10 +167,6 @@ impl InboundConnection {
         base: &mut BaseVector,
     ) -> Result<(), ConnectionError> {
         match frame {
-            Frame::Batch(batch) => {
-                let batch = batch.unpack(self.frame_bytes_max).map_err(|e| malformed(&e.into()))?;
-                window.send(&self.intake, Input::Received { peer: self.link.peer, batch }).await
-            }
             Frame::Base { vector } => {
                 // The peer's vector only grows, so a lesser one is a repeated frame.
                 if vector.descends(base.vector()) {
@@ -276,14 +270,6 @@ impl InboundConnection {
         }
     }
 
-    /// Returns the entries of `vector` that exceed `common`, or all if the peer's protocol needs them.
-    fn beyond(&self, vector: &VersionVector, common: &VersionVector) -> VersionVector {
-        if self.protocol < Protocols::WITH_SHORT_ACKNOWLEDGEMENTS {
-            return vector.clone();
-        }
-        vector.iter().filter(|(replica, seq)| *seq > common.get(replica)).collect()
-    }
-
     /// Sends queued frames, and acknowledges durable changes after a commit and after each heartbeat.
     /// Quarantined changes are announced first.
     ///
@@ -303,7 +289,6 @@ impl InboundConnection {
         let peer = self.link.peer;
         let mut acknowledged = VersionVector::new();
         let mut announcer = QuarantineAnnouncer::default();
-        let reads_progress = self.protocol >= Protocols::WITH_STREAMED_TRANSFER;
         let mut reported_progress = None;
         let mut applied = self.commits.changes_of(peer);
         let mut keepalive = pin!(sleep(Duration::ZERO));
@@ -323,7 +308,7 @@ impl InboundConnection {
                     Some(_) => continue,
                     None => return ConnectionError::Replaced,
                 },
-                progress = self.transfer.progress_after(reported_progress), if reads_progress && is_heard => {
+                progress = self.transfer.progress_after(reported_progress), if is_heard => {
                     reported_progress = progress;
                     Some(Frame::TransferProgress(progress))
                 }
@@ -366,7 +351,10 @@ impl InboundConnection {
                     common.meet(&acknowledged);
                     acknowledged.clone()
                 } else {
-                    self.beyond(&acknowledged, &common)
+                    acknowledged
+                        .iter()
+                        .filter(|(replica, seq)| *seq > common.get(replica))
+                        .collect()
                 };
                 let echo = sent_us.map(|sent_us| Echo { sent_us, wall_us: wall_us() });
                 let acknowledge = Frame::Acknowledge { vector, echo };

@@ -255,7 +255,6 @@ impl ReplicationListener {
         let inbound = InboundConnection {
             link,
             peer_replica: hello.replica,
-            protocol,
             links: Arc::clone(&self.links),
             views: Arc::clone(&self.views),
             commits: open.commits.clone(),
@@ -328,7 +327,6 @@ impl ReplicationListener {
         let open = self.welcome_if_ready(&caller, &mut writer).await?;
         let server = verification::VerifyResponder {
             link: caller.link,
-            protocol: caller.protocol,
             local_data: open.local_data,
             silence_max: self.limits.silence_max,
         };
@@ -372,7 +370,7 @@ impl ReplicationListener {
         let own = self.open.borrow().as_ref().map_or(self.previous_replica, |open| open.own);
         writer.write(&Frame::Welcome(self.welcome(own, caller))).await?;
         if caller.hello.purpose.listener_sends_items() {
-            writer.send_parts(caller.protocol);
+            writer.send_parts();
         }
         Ok(())
     }

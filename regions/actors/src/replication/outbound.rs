@@ -113,7 +113,6 @@ impl OutboundConnection {
             shipper,
             gathering,
             log,
-            protocol: welcome.protocol,
             stated_base: None,
             writer,
             acknowledged: from_acknowledged,

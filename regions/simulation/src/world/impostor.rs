@@ -17,8 +17,8 @@ use tombolo_datatypes::{
     CounterDelta, DataType, Delta, DeltaBody, JsonText, RegisterDelta, Tally, Write,
 };
 use tombolo_protocol::{
-    BatchFrame, FRAME_HEADER_BYTES, Frame, FrameHeader, Hello, Protocols, Purpose, decode_frame,
-    encode_frame, seal,
+    BaseVector, BatchFrame, FRAME_HEADER_BYTES, Frame, FrameHeader, Hello, Protocols, Purpose,
+    decode_frame, encode_frame, seal,
 };
 use tombolo_region::host::Connection;
 use tombolo_replication::{Body, Change, ItemDelta, ItemKey, RunningHash};
@@ -143,7 +143,9 @@ impl Impostor {
         let sealed = sealed.map_err(io::Error::other)?;
         let bytes = sealed.iter().map(|sealed| &*sealed.bytes);
         let batch = BatchFrame::pack(replica, RunningHash::default(), bytes, 1);
-        send(&mut connection, &Frame::Batch(batch.map_err(io::Error::other)?)).await?;
+        let batch = batch.map_err(io::Error::other)?;
+        let base = BaseVector::default().id();
+        send(&mut connection, &Frame::RelativeBatch { base, batch }).await?;
         loop {
             if let Frame::Acknowledge { vector, .. } = receive(&mut connection).await?
                 && vector.get(&replica) == 2

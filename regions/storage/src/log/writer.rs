@@ -4,7 +4,7 @@
 //! has begun. The segment's head cannot serve: it lacks the incarnations that began after it. A new segment for each
 //! incarnation would fill the journal during an outage.
 
-use tombolo_protocol::{BaseVector, Protocols, RelativeFrame, encode_position};
+use tombolo_protocol::{BaseVector, RelativeFrame, encode_position};
 
 use crate::journal::{AppendError, JournalPosition, JournalStore, PAYLOAD_BYTES_MAX};
 use crate::{CommitGroup, StorageError};
@@ -27,7 +27,7 @@ struct StatedBase {
 impl LogWriter {
     /// Appends `group` as one frame, and returns the size of its stored payload. Durable only after a sync.
     ///
-    /// The frame has version 1 until the catalog has recorded protocol 5. After an error, the group may be repeated.
+    /// After an error, the group may be repeated.
     pub fn append(
         &mut self,
         journal: &mut dyn JournalStore,
@@ -39,7 +39,7 @@ impl LogWriter {
             return Err(AppendError::PayloadTooLarge { payload_bytes }.into());
         }
         journal.leave_damaged_segment();
-        if group.changes == 0 || !group.catalog().gate().allows(Protocols::WITH_BASE_VECTORS) {
+        if group.changes == 0 {
             append_frame(journal, &group.payload, group)?;
             return Ok(payload_bytes);
         }

@@ -35,7 +35,7 @@ impl Overlay {
         item: &ItemKey,
         state: Arc<ItemState>,
     ) -> Result<(), StorageError> {
-        let record = encode_joined_item(item, &state, self.catalog.protocol())?;
+        let record = encode_joined_item(item, &state)?;
         self.stage_encoded(item, state, JoinRecord::Whole(&record))
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
-use tombolo_protocol::{encode_row, encode_row_for};
+use tombolo_protocol::{encode_row, encode_short_row};
 use tombolo_replication::reconciler::{ItemCopy, Listing, Span};
 use tombolo_replication::{Digest, ItemKey, Key, TableId};
 
@@ -142,7 +142,7 @@ impl View {
         if (ESTIMATED_BYTES_MIN..bytes_max / 2).contains(&memory_bytes) {
             return Ok(memory_bytes);
         }
-        Ok(encode_row_for(state, self.catalog.protocol())?.len())
+        Ok(encode_short_row(state)?.len())
     }
 }
 

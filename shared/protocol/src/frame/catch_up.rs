@@ -23,7 +23,7 @@ use crate::wire::{PartContentV1, PartSelectorV1, PulledV1};
 use crate::{
     DecodeError, EncodeError, RegionPosition, decode_catalog, decode_exceptions,
     decode_ledger_record, decode_position, encode_catalog, encode_exceptions, encode_ledger_record,
-    encode_position, encode_row_for,
+    encode_position, encode_short_row,
 };
 
 const PULL: &str = "pull";
@@ -119,11 +119,7 @@ pub(super) fn decode_progress(body: &[u8]) -> Result<Option<TransferProgress>, D
     }))
 }
 
-pub(super) fn encode_pulled(
-    out: Vec<u8>,
-    pulled: &Pulled,
-    protocol: u8,
-) -> Result<Vec<u8>, EncodeError> {
+pub(super) fn encode_pulled(out: Vec<u8>, pulled: &Pulled) -> Result<Vec<u8>, EncodeError> {
     let Pulled { request, until: CausalBound { streams, stamp_floor }, is_last, .. } = pulled;
     let until = RegionPosition { streams: streams.clone(), stamp_floor: *stamp_floor };
     let until = encode_position(&until)?;
@@ -144,7 +140,7 @@ pub(super) fn encode_pulled(
         PartContent::Items { table, horizon, items } => {
             check_keys(PULLED, items.iter().map(|(key, _)| key))?;
             require(PULLED, table.0.seq > 0)?;
-            let rows = items.iter().map(|(_, state)| encode_row_for(state, protocol));
+            let rows = items.iter().map(|(_, state)| encode_short_row(state));
             let rows: Vec<_> = rows.collect::<Result<_, _>>()?;
             let items = items.iter().zip(&rows).map(|((key, _), row)| (key.as_str(), &**row));
             let out = append(PULLED, out, &wire(PartContentV1::Items(table.0, items.collect())))?;

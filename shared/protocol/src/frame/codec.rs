@@ -23,7 +23,7 @@ use crate::rules::{ascending, at_most};
 use crate::start::{decode_start_ids, encode_start_ids};
 use crate::vector::{append_horizon, decode_horizon, decode_vector, encode_vector};
 use crate::wire::{HelloV1, HolderV1, WelcomeV1};
-use crate::{DecodeError, EncodeError, Protocols};
+use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
 
@@ -111,13 +111,8 @@ mod kind {
     pub(super) const PADDING: u8 = 90;
 }
 
-/// Encodes a frame with its header. Its rows have the long form, which every protocol reads.
+/// Encodes a frame with its header.
 pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
-    encode_frame_for(frame, Protocols::WITH_LARGE_JOINS - 1)
-}
-
-/// Works like [`encode_frame`], with the shortest rows that a peer of `protocol` reads.
-pub fn encode_frame_for(frame: &Frame, protocol: u8) -> Result<Vec<u8>, EncodeError> {
     let mut out = match frame {
         Frame::Hello(hello) => append("hello", begin(kind::HELLO), &encode_hello(hello)?),
         Frame::Welcome(welcome) => encode_welcome_frame(welcome),
@@ -156,11 +151,10 @@ pub fn encode_frame_for(frame: &Frame, protocol: u8) -> Result<Vec<u8>, EncodeEr
         Frame::Offer(offer) => encode_offer(
             begin(kind_for(&offer.horizon, [kind::OFFER, kind::OFFER_WITH_HORIZON])),
             offer,
-            protocol,
         ),
         Frame::Offered(offered) => {
             let kind = kind_for(&offered.horizon, [kind::OFFERED, kind::OFFERED_WITH_HORIZON]);
-            encode_offered(begin(kind), offered, protocol)
+            encode_offered(begin(kind), offered)
         }
         Frame::Agreement(packet) => encode_packet(begin(kind::AGREEMENT), packet),
         Frame::Part(part) => encode_part(begin(kind::PART), part),
@@ -177,7 +171,7 @@ pub fn encode_frame_for(frame: &Frame, protocol: u8) -> Result<Vec<u8>, EncodeEr
                 }
                 _ => kind::PULLED,
             };
-            encode_pulled(begin(kind), pulled, protocol)
+            encode_pulled(begin(kind), pulled)
         }
         Frame::PullAll(pulls) => encode_pull_all(begin(kind::PULL_ALL), pulls),
         Frame::Follow { after } => append("follow", begin(kind::FOLLOW), &encode_vector(after)?),

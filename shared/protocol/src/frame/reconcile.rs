@@ -16,7 +16,7 @@ use crate::row::decode_peer_row;
 use crate::rules::{FormatViolation, ascending, at_most, require};
 use crate::vector::{append_horizon, decode_horizon, decode_vector, encode_vector};
 use crate::wire::{CompareV1, ComparedV1, ComparisonV1, ItemCopyV1, OfferV1, OfferedV1, SpanV1};
-use crate::{DecodeError, EncodeError, encode_row_for};
+use crate::{DecodeError, EncodeError, encode_short_row};
 
 const COMPARE: &str = "comparison";
 const COMPARED: &str = "comparison response";
@@ -71,15 +71,11 @@ pub(super) fn decode_compared(body: &[u8]) -> Result<Compared, DecodeError> {
     Ok(Compared { request: wire.request, vector: decode_vector(wire.vector)?, answer })
 }
 
-pub(super) fn encode_offer(
-    out: Vec<u8>,
-    offer: &Offer,
-    protocol: u8,
-) -> Result<Vec<u8>, EncodeError> {
+pub(super) fn encode_offer(out: Vec<u8>, offer: &Offer) -> Result<Vec<u8>, EncodeError> {
     at_most("regions in a repair offer", offer.authority.len(), HOLDERS_MAX)?;
     check_keys(OFFER, offer.items.iter().map(|(key, _)| key))?;
     require(OFFER, offer.table.0.seq > 0)?;
-    let rows = encode_rows(offer.items.iter().map(|(_, copy)| copy), protocol)?;
+    let rows = encode_rows(offer.items.iter().map(|(_, copy)| copy))?;
     let items = offer.items.iter().zip(&rows);
     let wire = OfferV1 {
         request: offer.request,
@@ -108,13 +104,9 @@ pub(super) fn decode_offer(body: &[u8], has_horizon: bool) -> Result<Offer, Deco
     })
 }
 
-pub(super) fn encode_offered(
-    out: Vec<u8>,
-    offered: &Offered,
-    protocol: u8,
-) -> Result<Vec<u8>, EncodeError> {
+pub(super) fn encode_offered(out: Vec<u8>, offered: &Offered) -> Result<Vec<u8>, EncodeError> {
     at_most(OFFERED, offered.items.len(), LISTED_MAX)?;
-    let rows = encode_rows(offered.items.iter(), protocol)?;
+    let rows = encode_rows(offered.items.iter())?;
     let items = offered.items.iter().zip(&rows).map(|(copy, row)| copy_wire(copy, row)).collect();
     let vector = encode_vector(&offered.vector)?;
     let out = append(OFFERED, out, &OfferedV1 { request: offered.request, vector, items })?;
@@ -149,12 +141,8 @@ pub(super) fn decode_span(wire: &SpanV1<'_>) -> Result<Span, DecodeError> {
 }
 
 /// Encodes one row per item, in order. An item without a state gets empty bytes.
-fn encode_rows<'a>(
-    copy: impl Iterator<Item = &'a ItemCopy>,
-    protocol: u8,
-) -> Result<Vec<Vec<u8>>, EncodeError> {
-    copy.map(|copy| copy.state().map_or(Ok(Vec::new()), |state| encode_row_for(state, protocol)))
-        .collect()
+fn encode_rows<'a>(copy: impl Iterator<Item = &'a ItemCopy>) -> Result<Vec<Vec<u8>>, EncodeError> {
+    copy.map(|copy| copy.state().map_or(Ok(Vec::new()), |state| encode_short_row(state))).collect()
 }
 
 fn copy_wire<'a>(copy: &ItemCopy, row: &'a [u8]) -> ItemCopyV1<'a> {

@@ -187,7 +187,7 @@ fn journal_frames() {
 #[test]
 fn joined_items() {
     let joined = stored::joined_item();
-    let encoded = encode_joined_item(&joined.item, &joined.state, 4).unwrap();
+    let encoded = encode_joined_item(&joined.item, &joined.state).unwrap();
     let bytes = golden("joined-item", &encoded);
     assert_eq!(decode_joined_item(&bytes), Ok(joined));
     let mut builder = JournalFrameBuilder::default();

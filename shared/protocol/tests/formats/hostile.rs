@@ -44,7 +44,7 @@ fn decode_as_anything(bytes: &[u8]) {
         assert_eq!(decode_exceptions(&encode_exceptions(&exceptions).unwrap()), Ok(exceptions));
     }
     if let Ok(JoinedItem { item, state }) = decode_joined_item(bytes) {
-        let again = encode_joined_item(&item, &state, 5).unwrap();
+        let again = encode_joined_item(&item, &state).unwrap();
         assert_eq!(decode_joined_item(&again), Ok(JoinedItem { item, state }));
     }
     if let Ok(frame) = JournalFrame::decode(bytes) {
@@ -83,7 +83,7 @@ fn valid() -> impl Strategy<Value = Vec<u8>> {
         2 => frames::frame()
             .prop_map(|frame| encode_frame(&frame).unwrap().split_off(FRAME_HEADER_BYTES)),
         1 => (values::item(), values::state())
-            .prop_map(|(item, state)| encode_joined_item(&item, &state, 5).unwrap()),
+            .prop_map(|(item, state)| encode_joined_item(&item, &state).unwrap()),
         1 => values::region_position().prop_map(|position| encode_position(&position).unwrap()),
         1 => values::catalog().prop_map(|catalog| encode_catalog(&catalog).unwrap()),
         1 => values::exceptions().prop_map(|exceptions| encode_exceptions(&exceptions).unwrap()),

@@ -203,7 +203,7 @@ proptest! {
             }
             // A state transfer carries the state, and a forwarded read the value.
             let state = &*sites[at].state;
-            let joined = decode_joined_item(&encode_joined_item(&item, state, 5).unwrap()).unwrap();
+            let joined = decode_joined_item(&encode_joined_item(&item, state).unwrap()).unwrap();
             prop_assert_eq!(&joined.state, state);
             check_skimming(state, clock_ms + clock_ms % 4);
             if let Some(value) = ResolverKind::Merge.resolver().visible(state).value() {

@@ -175,7 +175,7 @@ proptest! {
 
     #[test]
     fn a_joined_item_round_trips(item in values::item(), state in values::state()) {
-        let bytes = encode_joined_item(&item, &state, 5).unwrap();
+        let bytes = encode_joined_item(&item, &state).unwrap();
         prop_assert_eq!(decode_joined_item(&bytes), Ok(JoinedItem { item, state }));
     }
 

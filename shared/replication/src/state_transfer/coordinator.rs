@@ -160,11 +160,6 @@ impl TransferCoordinator {
             TransferEvent::Stalled(stall) => self.handle_stall(context, &stall, &mut out),
             TransferEvent::Poll => {}
             TransferEvent::Welcomed(visible) => self.handle_welcome(context, &visible, &mut out),
-            TransferEvent::Streams => {
-                if let Some(attempt) = self.connected() {
-                    attempt.transfer.set_can_stream(true);
-                }
-            }
             TransferEvent::Counted(items) => {
                 if let Some(attempt) = self.connected() {
                     attempt.total = Some(items);
@@ -241,9 +236,6 @@ impl TransferCoordinator {
         let Some(attempt) = self.attempt.as_mut().filter(|attempt| attempt.awaits_part()) else {
             return;
         };
-        if !attempt.transfer.can_stream() {
-            attempt.starts_at_request = None;
-        }
         self.backoff_ms = BACKOFF_MS_MIN;
         if let PartContent::StateHead(head) = &pulled.content
             && attempt.transfer.awaits_head()
@@ -365,11 +357,14 @@ impl TransferCoordinator {
             let from = attempt.donor.region;
             match output {
                 Output::Pull(pull) => {
-                    attempt.resume_spool(self.starts, out);
                     attempt.starts_at_request.get_or_insert(self.starts);
                     out.push(TransferAction::Request { from, pull });
                 }
-                Output::PullAll(pulls) => out.push(TransferAction::RequestAll { from, pulls }),
+                Output::PullAll(pulls) => {
+                    attempt.resume_spool(self.starts, out);
+                    attempt.starts_at_request.get_or_insert(self.starts);
+                    out.push(TransferAction::RequestAll { from, pulls });
+                }
                 Output::Persist(goal) => {
                     let begins = !goal.is_adopted && (self.has_adopted || !self.is_suspended);
                     out.push(TransferAction::Persist { from, goal });

@@ -80,6 +80,13 @@ fn pull(request: u64, part: PartSelector) -> Output {
     Output::Pull(Pull { request, part })
 }
 
+/// The request for the items of `spans`, and for all records.
+fn pull_spans(request: u64, spans: &[Span]) -> Output {
+    let items = spans.iter().cloned().map(PartSelector::Items);
+    let parts = items.chain([PartSelector::Requests { after: None }]).collect();
+    Output::PullAll(PullAll { request, parts })
+}
+
 fn seen(vector: &VersionVector) -> CausalBound {
     let at = |seq| StreamPosition { seq, ..StreamPosition::default() };
     let streams = vector.iter().map(|(replica, seq)| (replica, at(seq))).collect();
@@ -109,13 +116,13 @@ fn all_parts_are_merged_before_the_head_is_adopted() {
         transfer.handle(part(1, &first, PartContent::StateHead(head.clone()), true)).unwrap();
     let all = Span::of(table(1));
     let merged = merge(PartContent::StateHead(head.clone()));
-    let expected = [persist(&first, false), merged, pull(2, PartSelector::Items(all.clone()))];
+    let expected = [persist(&first, false), merged, pull_spans(2, &[Span::of(table(1))])];
     assert_eq!(outputs, expected);
 
     // A part waits while the previous one is merged.
     let rest = Span { after: Some(key("b")), ..all.clone() };
     let outputs = transfer.handle(part(2, &later, items(&["a", "b"]), false)).unwrap();
-    assert_eq!(outputs, [pull(3, PartSelector::Items(rest.clone()))]);
+    assert_eq!(outputs, []);
     let outputs = transfer.handle(Input::Merged).unwrap();
     // The donor has no other items in the span.
     let span = Some(Span { to: Some(key("b")), ..all });
@@ -124,17 +131,19 @@ fn all_parts_are_merged_before_the_head_is_adopted() {
 
     assert_eq!(transfer.handle(Input::Merged).unwrap(), []);
     let outputs = transfer.handle(part(3, &later, items(&["c"]), true)).unwrap();
-    let requests = PartSelector::Requests { after: None };
     let merged = Output::Merge { content: items(&["c"]), span: Some(rest) };
-    assert_eq!(outputs, [merged, pull(4, requests)]);
+    assert_eq!(outputs, [merged]);
     assert_eq!(transfer.handle(Input::Merged).unwrap(), []);
     let records = PartContent::Requests(vec![record(1, 5)]);
     let outputs = transfer.handle(part(4, &later, records.clone(), false)).unwrap();
-    let after = Some(RecordPosition::of(&record(1, 5)));
-    assert_eq!(outputs, [merge(records), pull(5, PartSelector::Requests { after })]);
+    assert_eq!(outputs, [merge(records)]);
     assert_eq!(transfer.handle(Input::Merged).unwrap(), []);
+    // A new connection continues after the last record.
+    let parts = vec![PartSelector::Requests { after: Some(RecordPosition::of(&record(1, 5))) }];
+    let again = Output::PullAll(PullAll { request: 6, parts });
+    assert_eq!(transfer.handle(Input::Disconnected).unwrap(), [again]);
     let records = PartContent::Requests(vec![]);
-    let outputs = transfer.handle(part(5, &later, records.clone(), true)).unwrap();
+    let outputs = transfer.handle(part(6, &later, records.clone(), true)).unwrap();
     assert_eq!(outputs, [merge(records)]);
 
     assert_eq!(transfer.handle(Input::Merged).unwrap(), [Output::Adopt(head)]);
@@ -154,7 +163,7 @@ fn a_crashed_transfer_restarts_or_waits_for_the_log() {
     let head = head(&[], &[("a", 4)]);
     let outputs =
         transfer.handle(part(1, &less, PartContent::StateHead(head.clone()), true)).unwrap();
-    let requests = pull(2, PartSelector::Requests { after: None });
+    let requests = pull_spans(2, &[]);
     assert_eq!(outputs, [merge(PartContent::StateHead(head)), requests]);
     transfer.handle(Input::Merged).unwrap();
     transfer.handle(part(2, &less, PartContent::Requests(vec![]), true)).unwrap();
@@ -177,8 +186,8 @@ fn only_the_lost_pull_is_repeated() {
     transfer.handle(part(2, &visible, PartContent::StateHead(head), true)).unwrap();
     transfer.handle(Input::Merged).unwrap();
     transfer.handle(part(3, &visible, items(&["a"]), false)).unwrap();
-    let rest = PartSelector::Items(Span { after: Some(key("a")), ..Span::of(table(1)) });
-    assert_eq!(transfer.handle(Input::Disconnected).unwrap(), [pull(5, rest)]);
+    let rest = Span { after: Some(key("a")), ..Span::of(table(1)) };
+    assert_eq!(transfer.handle(Input::Disconnected).unwrap(), [pull_spans(5, &[rest])]);
     // A response to the lost pull is refused.
     assert!(transfer.handle(part(4, &visible, items(&["b"]), true)).is_err());
 }

@@ -9,8 +9,7 @@ use core::time::Duration;
 
 use tombolo_protocol::limits::SPLIT_BYTES_MAX;
 use tombolo_protocol::{
-    FRAME_HEADER_BYTES, Frame, FrameAssembler, FramePart, encode_frame, encode_frame_for,
-    split_frame,
+    FRAME_HEADER_BYTES, Frame, FrameAssembler, FramePart, encode_frame, split_frame,
 };
 
 use super::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
@@ -54,10 +53,9 @@ impl FrameReader {
 }
 
 impl FrameWriter {
-    /// Splits large frames from now on, and encodes their rows for a peer of `protocol`.
-    pub(crate) fn send_parts(&mut self, protocol: u8) {
+    /// Splits large frames from now on.
+    pub(crate) fn send_parts(&mut self) {
         let part_bytes = host::with_simulated(|host| host.part_bytes()).unwrap_or(PART_BYTES);
-        self.protocol = protocol;
         self.part_bytes = Some(part_bytes);
     }
 
@@ -70,8 +68,7 @@ impl FrameWriter {
         let encoded = if matches!(frame, Frame::Pulled(_) | Frame::Offer(_) | Frame::Offered(_)) {
             // The clone shares the items' states.
             let frame = frame.clone();
-            let protocol = self.protocol;
-            let encoded = host::blocking(move || encode_frame_for(&frame, protocol)).await;
+            let encoded = host::blocking(move || encode_frame(&frame)).await;
             encoded.map_err(|_| ConnectionError::Stopped)??
         } else {
             encode_frame(frame)?
@@ -88,7 +85,7 @@ impl FrameWriter {
 
 #[cfg(test)]
 mod tests {
-    use tombolo_protocol::{Forwarded, Protocols, RefusalCode};
+    use tombolo_protocol::{Forwarded, RefusalCode};
 
     use super::*;
 
@@ -105,7 +102,7 @@ mod tests {
         let mut reader = FrameReader::new(Box::new(near));
         let mut writer = FrameWriter::new(Box::new(far));
         reader.accept_parts();
-        writer.send_parts(Protocols::SUPPORTED.max);
+        writer.send_parts();
         for frame in frames {
             writer.write(frame).await.unwrap();
         }

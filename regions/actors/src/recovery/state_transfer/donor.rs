@@ -1,6 +1,6 @@
 //! The donor sends its state to a peer in parts. Each part comes from the view that is current at that time.
 //!
-//! A recipient of protocol 5 asks once for all parts, and for the log. The socket alone then sets the pace. The log
+//! After the head, a recipient asks once for all parts, and for the log. The socket alone then sets the pace. The log
 //! goes first, and the parts take the rest of the link, so the copy ends whenever the link outruns the writes.
 
 use core::cell::Cell;
@@ -30,7 +30,7 @@ const PART_LIMITS: PageSize = PageSize { items: LISTED_MAX, bytes: 1 << 20 };
 /// The limits of one step of a count. Steps and parts take turns, so the count is far ahead.
 const COUNT_LIMITS: PageSize = PageSize { items: 32 * LISTED_MAX, bytes: 4 << 20 };
 
-/// The longest silence allowed from a recipient that pulls each part, and waits for its disk.
+/// The longest silence allowed from a recipient that has not asked for a stream yet.
 const PULL_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// A request may name every table.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use tokio::sync::mpsc;
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
-use tombolo_protocol::{BatchFrame, Frame, Protocols, Purpose};
+use tombolo_protocol::{BatchFrame, Frame, Purpose};
 use tombolo_replication::StreamPosition;
 use tombolo_replication::state_transfer::coordinator::{DonorCandidate, TransferEvent};
 use tombolo_storage::View;
@@ -21,7 +21,7 @@ use crate::peers::links::{Link, Links};
 /// The longest silence allowed from a donor.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A connection has at most three requests under way: for the log, for one part, and for all others.
+/// A connection has at most three requests under way: for the head, for the log, and for all other parts.
 const REQUESTS: usize = 3;
 
 /// An event from the donor.
@@ -99,23 +99,13 @@ impl DonorClient {
             let hello = hello(&self.cluster, self.own, vector, Purpose::CatchUp);
             let (mut reader, mut writer, welcome) =
                 dial(&link.endpoint, hello, donor, self.dial_timeout).await?;
-            let protocol = welcome.protocol;
-            let streams = protocol >= Protocols::WITH_STREAMED_TRANSFER;
-            if !streams {
-                tracing::warn!(
-                    %donor,
-                    "the donor runs an earlier release: the copy is slow, and repeats if it outlasts the journal; upgrade the donor"
-                );
-            }
-            let welcomed = TransferEvent::Welcomed(welcome.vector);
-            for event in [welcomed].into_iter().chain(streams.then_some(TransferEvent::Streams)) {
-                let sent = events.send(Ok(DonorEvent { event, batch: None })).await;
-                sent.map_err(|_| ConnectionError::Stopped)?;
-            }
+            let event = TransferEvent::Welcomed(welcome.vector);
+            let sent = events.send(Ok(DonorEvent { event, batch: None })).await;
+            sent.map_err(|_| ConnectionError::Stopped)?;
             tokio::select! {
                 biased;
                 ended = self.receive(&link, &mut reader, events) => ended,
-                ended = send(&link, &mut writer, requests, protocol) => ended,
+                ended = send(&link, &mut writer, requests) => ended,
             }
         };
         let result: Result<Infallible, ConnectionError> = tokio::select! {
@@ -184,14 +174,9 @@ async fn send(
     link: &Link,
     writer: &mut FrameWriter,
     mut requests: mpsc::Receiver<Frame>,
-    protocol: u8,
 ) -> Result<Infallible, ConnectionError> {
     loop {
         let request = requests.recv().await.ok_or(ConnectionError::Stopped)?;
-        // The donor may have gone back to an earlier release since the last connection.
-        if matches!(request, Frame::Follow { .. }) && protocol < Protocols::WITH_STREAMED_TRANSFER {
-            continue;
-        }
         let bytes = writer.write(&request).await?;
         link.traffic().bytes_sent += bytes;
     }

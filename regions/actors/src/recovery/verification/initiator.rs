@@ -58,7 +58,6 @@ pub(super) struct PeerComparison {
 struct RunningComparison<'a> {
     authority_over: &'a [RegionId],
     progress: RefCell<ComparisonContext>,
-    protocol: u8,
     lag_timeout: Cell<LogTimeout>,
     bytes_written: Rc<Cell<u64>>,
 }
@@ -98,7 +97,6 @@ impl PeerComparison {
             let run = RunningComparison {
                 authority_over,
                 progress: RefCell::new(progress),
-                protocol: welcome.protocol,
                 lag_timeout: Cell::default(),
                 bytes_written: writer.bytes_written(),
             };
@@ -196,7 +194,7 @@ impl PeerComparison {
                     let send = async || {
                         to_peer.send(KEEPALIVE).await.map_err(|_| ConnectionError::Stopped)
                     };
-                    with_keepalives(self.perform(output, to_peer, run), run.protocol, send).await?
+                    with_keepalives(self.perform(output, to_peer, run), send).await?
                 }
                 None => self.receive(reader, run).await?,
             };

@@ -1,12 +1,12 @@
 //! A busy region may need a minute to load, compare and join a huge item. Its peer would take that for silence.
 //!
-//! So each side of a comparison sends keepalives while it works, to a peer that reads them.
+//! So each side of a comparison sends keepalives while it works.
 
 use core::pin::pin;
 use core::time::Duration;
 
 use tokio::time::timeout;
-use tombolo_protocol::{Frame, Protocols};
+use tombolo_protocol::Frame;
 
 use crate::peers::connection::ConnectionError;
 
@@ -21,17 +21,14 @@ pub(super) const KEEPALIVE: Frame = Frame::Counted { items: None };
 /// Waits for `work`, and calls `send` whenever a keepalive is due.
 pub(super) async fn with_keepalives<T>(
     work: impl Future<Output = Result<T, ConnectionError>>,
-    protocol: u8,
     mut send: impl AsyncFnMut() -> Result<(), ConnectionError>,
 ) -> Result<T, ConnectionError> {
     let mut work = pin!(work);
-    if protocol >= Protocols::WITH_LARGE_JOINS {
-        for _ in 0..KEEPALIVES {
-            if let Ok(result) = timeout(INTERVAL, &mut work).await {
-                return result;
-            }
-            send().await?;
+    for _ in 0..KEEPALIVES {
+        if let Ok(result) = timeout(INTERVAL, &mut work).await {
+            return result;
         }
+        send().await?;
     }
     work.await
 }
@@ -41,10 +38,8 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn long_work_sends_a_bounded_number_of_keepalives_from_protocol_5_on() {
-        for (protocol, seconds, expected) in
-            [(5, 1, 0), (5, 35, 3), (5, 999, KEEPALIVES), (4, 35, 0)]
-        {
+    async fn long_work_sends_a_bounded_number_of_keepalives() {
+        for (seconds, expected) in [(1, 0), (35, 3), (999, KEEPALIVES)] {
             let work = async {
                 tokio::time::sleep(Duration::from_secs(seconds)).await;
                 Ok(())
@@ -54,7 +49,7 @@ mod tests {
                 count += 1;
                 Ok(())
             };
-            with_keepalives(work, protocol, send).await.unwrap();
+            with_keepalives(work, send).await.unwrap();
             assert_eq!(count, expected);
         }
     }

@@ -25,7 +25,6 @@ const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
 #[derive(Debug)]
 pub(crate) struct VerifyResponder {
     pub(crate) link: Arc<Link>,
-    pub(crate) protocol: u8,
     pub(crate) local_data: LocalData,
     pub(crate) silence_max: Duration,
 }
@@ -61,10 +60,7 @@ impl VerifyResponder {
                 Ok(frame) if frame == KEEPALIVE => continue,
                 Ok(frame) => {
                     let answer = self.answer(frame, &lag_timeout, &mut quarantined);
-                    with_keepalives(answer, self.protocol, async || {
-                        writer.write(&KEEPALIVE).await.map(drop)
-                    })
-                    .await
+                    with_keepalives(answer, async || writer.write(&KEEPALIVE).await.map(drop)).await
                 }
                 Err(ConnectionError::Frame(error)) => {
                     self.local_data.metrics.states_refused.inc();

@@ -4,7 +4,7 @@
 //! compression.
 //!
 //! Compression alone would leave about 12 bytes for each incarnation in every batch, because incarnations are random.
-//! So from protocol 5 on a batch is relative to a base vector, which is renewed whenever a stream has begun.
+//! So a batch is relative to a base vector, which is renewed whenever a stream has begun.
 
 #[cfg(test)]
 mod tests;
@@ -16,7 +16,7 @@ use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use tombolo_causality::{ReplicaId, VersionVector};
-use tombolo_protocol::{BaseVector, BatchFrame, EncodeError, Frame, Protocols};
+use tombolo_protocol::{BaseVector, BatchFrame, EncodeError, Frame};
 use tombolo_replication::shipper::BatchExtent;
 use tombolo_settings::Replication;
 use tombolo_storage::{ConsecutiveChanges, LogCursor, LogRead, View};
@@ -33,20 +33,19 @@ const SHORT_RUN_LEVEL: i32 = -1;
 /// Connections that send within this time of each other were woken by the same event.
 const FRESH: Duration = Duration::from_millis(1);
 
-/// The changes of `origin` after `after` and through `up_to`, for a peer that speaks `protocol`.
+/// The changes of `origin` after `after` and through `up_to`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct BatchRequest {
     pub(super) origin: ReplicaId,
     pub(super) after: u64,
     pub(super) up_to: u64,
-    pub(super) protocol: u8,
 }
 
 #[derive(Debug)]
 pub(super) struct PackedBatch {
     pub(super) frame: Frame,
     /// The base that a connection must state before the frame.
-    pub(super) base: Option<Arc<BaseVector>>,
+    pub(super) base: Arc<BaseVector>,
     pub(super) extent: BatchExtent,
 }
 
@@ -101,7 +100,7 @@ impl BatchPacker {
         log: &SharedLog,
         views: &ArcSwap<View>,
     ) -> Result<Option<Arc<PackedBatch>>, ConnectionError> {
-        let BatchRequest { origin, after, up_to, .. } = wanted;
+        let BatchRequest { origin, after, up_to } = wanted;
         let _turn = if self.may_share(wanted) { Some(self.turn.lock().await) } else { None };
         if let Some(SharedBatch { batch, cursor, .. }) = self.shared(wanted) {
             if let Some(cursor) = cursor {
@@ -112,15 +111,14 @@ impl BatchPacker {
         let LogRead::Changes(run) = log.read(origin, after, up_to, self.batch_bytes).await? else {
             return Ok(None);
         };
-        let batch = Arc::new(self.pack(wanted, &run, views.load().vector())?);
+        let batch = Arc::new(self.pack(origin, &run, views.load().vector())?);
         self.share(wanted, &batch, log.cursor(origin));
         Ok(Some(batch))
     }
 
-    /// Returns true if the peer is up to date with the shared batch, and reads its format.
+    /// Returns true if the peer is up to date with the shared batch.
     fn may_share(&self, wanted: BatchRequest) -> bool {
         wanted.origin == self.own
-            && wanted.protocol >= Protocols::WITH_BASE_VECTORS
             && self.state.lock().shared.as_ref().is_none_or(|shared| shared.after <= wanted.after)
     }
 
@@ -136,7 +134,6 @@ impl BatchPacker {
         let BatchExtent { last, bytes } = batch.extent;
         let shared = &mut self.state.lock().shared;
         if wanted.origin == self.own
-            && batch.base.is_some()
             && bytes <= self.batch_bytes
             && shared.as_ref().is_none_or(|shared| shared.batch.extent.last < last)
         {
@@ -149,7 +146,7 @@ impl BatchPacker {
     /// Packs `run`. `applied` is this region's vector.
     fn pack(
         &self,
-        BatchRequest { origin, protocol, .. }: BatchRequest,
+        origin: ReplicaId,
         run: &ConsecutiveChanges,
         applied: &VersionVector,
     ) -> Result<PackedBatch, EncodeError> {
@@ -157,14 +154,10 @@ impl BatchPacker {
         let changes = run.changes.iter().map(Vec::as_slice);
         let is_short = run.bytes < SHORT_RUN_BYTES && self.compression_level == 1;
         let level = if is_short { SHORT_RUN_LEVEL } else { self.compression_level };
-        if protocol < Protocols::WITH_BASE_VECTORS {
-            let batch = BatchFrame::pack(origin, run.hash_before, changes, level)?;
-            return Ok(PackedBatch { frame: Frame::Batch(batch), base: None, extent });
-        }
         let base = self.base(applied)?;
         let batch = BatchFrame::pack_relative(&base, origin, run.hash_before, changes, level)?;
         let frame = Frame::RelativeBatch { base: base.id(), batch };
-        Ok(PackedBatch { frame, base: Some(base), extent })
+        Ok(PackedBatch { frame, base, extent })
     }
 
     fn base(&self, applied: &VersionVector) -> Result<Arc<BaseVector>, EncodeError> {

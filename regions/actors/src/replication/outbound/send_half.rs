@@ -28,7 +28,6 @@ pub(super) struct SendHalf<'a> {
     pub(super) shipper: Shipper,
     pub(super) gathering: Gathering<'a>,
     pub(super) log: SharedLog,
-    pub(super) protocol: u8,
     /// The id of the base vector that the peer has.
     pub(super) stated_base: Option<[u8; 8]>,
     pub(super) writer: FrameWriter,
@@ -160,7 +159,7 @@ impl SendHalf<'_> {
                     None
                 }
                 Output::Load { origin, after, up_to } => {
-                    let wanted = BatchRequest { origin, after, up_to, protocol: self.protocol };
+                    let wanted = BatchRequest { origin, after, up_to };
                     let input = self.send_batch(wanted).await?;
                     self.shipper.handle(input)
                 }
@@ -183,9 +182,8 @@ impl SendHalf<'_> {
             // Treat an applied change that the log lacks as released, or it would be read for ever.
             return Ok(Input::Released { origin, after });
         };
-        if let Some(base) = &batch.base
-            && self.stated_base.replace(base.id()) != Some(base.id())
-        {
+        let base = &batch.base;
+        if self.stated_base.replace(base.id()) != Some(base.id()) {
             self.write(&Frame::Base { vector: base.vector().clone() }).await?;
         }
         self.write(&batch.frame).await?;

@@ -77,17 +77,21 @@ fn ended_incarnations_cost_a_single_write_almost_no_bytes() {
     });
 }
 
+/// Earlier releases have written such frames.
 #[test]
-fn frames_keep_version_1_until_protocol_5_is_recorded() {
+fn a_frame_without_a_base_is_replayed_between_relative_ones() {
     let mut region = TestStore::new(NEVER_SEALS);
-    let counter = counter(&mut region, 4);
+    let counter = counter(&mut region, 5);
     add_incarnations(&mut region, &counter);
     let whole = increment(&mut region, &counter, 1)[0].bytes.len() as u64;
-    assert!(write_bytes(&mut region, &counter) > whole);
-    record(&mut region, 5);
+    region.operate(&counter, Operation::Increment(1));
+    let group = region.group();
+    super::append_frame(&mut *region.journal, &group.payload, &group).unwrap();
+    region.journal.sync().unwrap();
+    region.overlay.publish(&group, region.journal.end());
     assert!(write_bytes(&mut region, &counter) < whole / 3);
     let region = region.reopen(NEVER_SEALS);
-    assert_eq!(visible(&region.view(), &counter), Some(11));
+    assert_eq!(visible(&region.view(), &counter), Some(7));
 }
 
 #[test]

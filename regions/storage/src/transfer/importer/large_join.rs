@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::{DataType, ItemDiff, ItemState};
-use tombolo_protocol::{Protocols, encode_item_diff, encode_joined_item};
+use tombolo_protocol::{encode_item_diff, encode_joined_item};
 use tombolo_replication::leader::{ItemUpdate, JoinScope, Leader, StateJoinError};
 use tombolo_replication::{Catalog, ItemKey};
 
@@ -73,8 +73,7 @@ impl LargeJoin {
         let catalog = leader.catalog();
         let mut whole = None;
         if diff(catalog, &item, ours.as_deref(), &state, DIFF_LEAVES).is_none() {
-            let record = encode_joined_item(&item, &state, catalog.protocol())
-                .map_err(StorageError::from)?;
+            let record = encode_joined_item(&item, &state).map_err(StorageError::from)?;
             whole = Some(EncodedState { state: Arc::clone(&state), record });
         }
         let scope = rule.scope;
@@ -182,9 +181,6 @@ fn diff(
     later: &ItemState,
     paths_max: usize,
 ) -> Option<ItemDiff> {
-    if catalog.protocol() < Protocols::WITH_LARGE_JOINS {
-        return None;
-    }
     ItemDiff::between(&diff_base(catalog, item, earlier, later.data_type()), later, paths_max)
 }
 

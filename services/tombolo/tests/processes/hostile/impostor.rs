@@ -10,8 +10,8 @@ use tombolo_datatypes::{
     CellEntry, DataType, ItemState, JsonText, Live, RegisterState, TypeState, WriteId,
 };
 use tombolo_protocol::{
-    BatchFrame, Echo, Frame, Hello, Protocols, Purpose, RefusalCode, TableAction, TableReply,
-    TableRequest, encode_frame,
+    BaseVector, BatchFrame, Echo, Frame, Hello, Protocols, Purpose, RefusalCode, TableAction,
+    TableReply, TableRequest, encode_frame,
 };
 use tombolo_replication::reconciler::{Compared, Comparison, ItemCopy, Offer};
 use tombolo_replication::state_transfer::{PartSelector, Pull};
@@ -95,12 +95,9 @@ fn invalid_frames_disconnect_a_fake_peer_and_the_real_one_reconnects() {
     let mut random = Random::new(7);
     let batch = |unpacked_bytes, packed| {
         let origin = replica("b");
-        Frame::Batch(BatchFrame {
-            origin,
-            hash_before: RunningHash::default(),
-            unpacked_bytes,
-            packed,
-        })
+        let batch =
+            BatchFrame { origin, hash_before: RunningHash::default(), unpacked_bytes, packed };
+        Frame::RelativeBatch { base: BaseVector::default().id(), batch }
     };
     let echo = Echo { sent_us: u64::MAX, wall_us: u64::MAX };
     let reply = TableReply::Refused { code: "a".repeat(1_000) };

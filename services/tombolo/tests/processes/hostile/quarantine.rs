@@ -10,7 +10,7 @@ use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, VersionVector};
 use tombolo_datatypes::{
     CounterDelta, Delta, DeltaBody, JsonText, RegisterDelta, Tally, Write as Written,
 };
-use tombolo_protocol::{BatchFrame, Frame, Purpose, encode_frame, seal};
+use tombolo_protocol::{BaseVector, BatchFrame, Frame, Purpose, encode_frame, seal};
 use tombolo_replication::{Body, Change, ItemDelta, Key, RunningHash, TableId};
 
 use super::impostor::{connect_as_b, replica};
@@ -57,7 +57,8 @@ fn ship(stream: &mut TcpStream, before: &[Change], changes: &[Change]) {
     let origin = replica("b");
     let changes = sealed(changes);
     let batch = BatchFrame::pack(origin, hash, changes.iter().map(|bytes| &**bytes), 1).unwrap();
-    stream.write_all(&encode_frame(&Frame::Batch(batch)).unwrap()).unwrap();
+    let frame = Frame::RelativeBatch { base: BaseVector::default().id(), batch };
+    stream.write_all(&encode_frame(&frame).unwrap()).unwrap();
 }
 
 /// Returns a region's digest and quarantined changes, from one snapshot.

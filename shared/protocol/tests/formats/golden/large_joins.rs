@@ -3,17 +3,16 @@
 use tombolo_datatypes::{ItemDiff, Path};
 use tombolo_protocol::{
     JournalFrame, JournalFrameBuilder, JournalRecord, decode_item_diff, decode_row,
-    encode_item_diff, encode_row, encode_row_for,
+    encode_item_diff, encode_row, encode_short_row,
 };
 
 use super::{golden, protocol_4, rows, stored};
 
 #[test]
-fn a_row_is_its_base_and_writes_from_protocol_5_on() {
+fn a_short_row_is_its_base_and_writes() {
     let state = protocol_4::row();
-    let bytes = golden("row-base-and-writes", &encode_row_for(&state, 5).unwrap());
+    let bytes = golden("row-base-and-writes", &encode_short_row(&state).unwrap());
     assert!(bytes.len() < encode_row(&state).unwrap().len());
-    assert_eq!(encode_row_for(&state, 4), encode_row(&state));
     assert_eq!(decode_row(&bytes), Ok(state));
 }
 

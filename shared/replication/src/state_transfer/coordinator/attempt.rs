@@ -50,7 +50,7 @@ pub(super) struct TransferAttempt {
     pub(super) starts_at_request: Option<u64>,
     /// The times of the donor's first and latest frame.
     heard_ms: Option<RangeInclusive<u64>>,
-    /// The spool, if the donor streams.
+    /// The spool, from the head until the end of the replay.
     pub(super) spool: Option<SpoolExtent>,
     /// The donor's count of all items and records.
     pub(super) total: Option<u64>,
@@ -156,7 +156,6 @@ impl TransferCoordinator {
         let at_ms = context.now_ms + self.backoff_ms;
         let Some(attempt) = self.connected() else { return };
         attempt.starts_at_request = None;
-        attempt.transfer.set_can_stream(false);
         out.push(TransferAction::Disconnect(None));
         // The end of the wait for the log connects again.
         if !matches!(attempt.waiting, TransferWait::ForLog { .. }) {

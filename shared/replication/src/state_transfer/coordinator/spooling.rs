@@ -25,11 +25,8 @@ pub(super) struct SpoolExtent {
 }
 
 impl TransferAttempt {
-    /// Asks a donor that streams for its log after its first part. This region has applied `visible`.
+    /// Asks the donor for its log after its first part. This region has applied `visible`.
     pub(super) fn begin_spool(&mut self, visible: &VersionVector, out: &mut Vec<TransferAction>) {
-        if !self.transfer.can_stream() {
-            return;
-        }
         let mut covered = self.donor.visible.clone();
         covered.join(visible);
         out.push(TransferAction::Follow { from: self.donor.region, after: covered.clone() });

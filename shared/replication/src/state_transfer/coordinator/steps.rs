@@ -21,8 +21,6 @@ pub enum TransferEvent {
     Poll,
     /// A connection to the donor opened, and the donor has applied this vector.
     Welcomed(VersionVector),
-    /// The donor that has just sent its welcome can stream its parts and its log.
-    Streams,
     /// The donor has responded.
     Pulled(Pulled),
     /// The donor has counted its items and idempotency records.
@@ -62,14 +60,14 @@ pub enum TransferAction {
         /// The stream that stands still.
         origin: ReplicaId,
     },
-    /// Network: send a pull, connecting first if necessary.
+    /// Network: ask for the head, connecting first if necessary.
     Request {
         /// The donor.
         from: RegionId,
         /// The request.
         pull: Pull,
     },
-    /// Network: ask for a stream of parts on the open connection.
+    /// Network: ask for a stream of parts, connecting first if necessary.
     RequestAll {
         /// The donor.
         from: RegionId,

@@ -3,7 +3,7 @@
 mod spooling;
 mod stalls;
 
-use super::super::{AdoptionError, CausalBound, EndOfLog, PartSelector, Pull, StateHead};
+use super::super::{AdoptionError, CausalBound, EndOfLog, PartSelector, Pull, PullAll, StateHead};
 use super::*;
 use crate::fixtures::{region, replica, vector};
 use crate::reconciler::UnexpectedResponse;
@@ -22,6 +22,8 @@ struct World {
     is_impaired: bool,
     peers: Vec<DonorCandidate>,
     adoptable: Result<(), AdoptionError>,
+    /// False if the spool's actions are hidden, and each replay ends at once.
+    shows_spool: bool,
 }
 
 impl World {
@@ -40,6 +42,7 @@ impl World {
             is_impaired: false,
             peers: peers.into(),
             adoptable: Ok(()),
+            shows_spool: false,
         }
     }
 
@@ -61,6 +64,14 @@ impl World {
         let mut actions = self.coordinator.handle(&context, event);
         // These tests have no connection to close.
         actions.retain(|action| *action != TransferAction::Disconnect(None));
+        if !self.shows_spool {
+            if actions.pop_if(|it| matches!(it, TransferAction::Replay { .. })).is_some() {
+                actions.extend(self.handle(TransferEvent::Replayed));
+            }
+            actions.retain(|action| {
+                !matches!(action, TransferAction::Follow { .. } | TransferAction::DiscardSpool)
+            });
+        }
         actions
     }
 
@@ -78,6 +89,11 @@ impl World {
 
 fn pull_from(from: &str, request: u64, part: PartSelector) -> TransferAction {
     TransferAction::Request { from: region(from), pull: Pull { request, part } }
+}
+
+fn pull_records(request: u64) -> TransferAction {
+    let pulls = PullAll { request, parts: vec![PartSelector::Requests { after: None }] };
+    TransferAction::RequestAll { from: region("a"), pulls }
 }
 
 fn head(entries: &[(&str, u64)]) -> StateHead {
@@ -119,9 +135,8 @@ fn the_region_is_suspended_from_the_first_part_until_the_goal() {
     };
     let donor = Donor { visible: vector.clone(), ..Donor::new(from) };
     let merge = |content| TransferAction::Merge { content, donor: donor.clone() };
-    let wanted = PartSelector::Requests { after: None };
     let first = merge(PartContent::StateHead(head(&theirs)));
-    let expected = [persist(false), TransferAction::Suspend, first, pull_from("a", 2, wanted)];
+    let expected = [persist(false), TransferAction::Suspend, first, pull_records(2)];
     assert_eq!(start_transfer(&mut world, "a"), expected);
     assert!(world.coordinator.is_suspended());
     assert_eq!(world.handle(TransferEvent::Merged), []);
@@ -265,14 +280,13 @@ fn reconnection_backs_off_and_keeps_merged_parts() {
     let mut world = World::new(None);
     start_transfer(&mut world, "a");
     world.handle(TransferEvent::Merged);
-    let again = |request| pull_from("a", request, PartSelector::Requests { after: None });
     assert_eq!(world.handle(TransferEvent::Disconnected), []);
     assert_eq!(world.coordinator.due_ms(), Some(world.now_ms + 250));
     assert_eq!(world.later(249), []);
-    assert_eq!(world.later(1), [again(3)]);
+    assert_eq!(world.later(1), [pull_records(3)]);
     world.handle(TransferEvent::Disconnected);
     assert_eq!(world.later(250), []);
-    assert_eq!(world.later(250), [again(4)]);
+    assert_eq!(world.later(250), [pull_records(4)]);
 
     // Another peer replaces a donor that stays unreachable.
     world.peers[0].is_usable = false;
@@ -318,8 +332,7 @@ fn a_donor_behind_its_first_part_is_replaced() {
     start_transfer(&mut world, "a");
     world.handle(TransferEvent::Merged);
     world.handle(TransferEvent::Disconnected);
-    let again = pull_from("a", 3, PartSelector::Requests { after: None });
-    assert_eq!(world.later(250), [again]);
+    assert_eq!(world.later(250), [pull_records(3)]);
     assert_eq!(world.handle(TransferEvent::Welcomed(vector(&[("a", 9), ("b", 1)]))), []);
     let less = TransferEvent::Welcomed(vector(&[("a", 8), ("b", 1)]));
     assert_eq!(world.handle(less), [TransferAction::Disconnect(Some(AbortReason::DonorBehind))]);

@@ -1,4 +1,4 @@
-//! These tests check a transfer from a donor that streams its parts.
+//! These tests check how a transfer takes the stream of parts.
 
 use super::*;
 
@@ -6,7 +6,6 @@ use super::*;
 fn streaming() -> StateTransfer {
     let mut transfer = StateTransfer::new(TransferGoal::default());
     transfer.begin();
-    transfer.set_can_stream(true);
     let head = PartContent::StateHead(head(&[1, 2], &[]));
     let outputs = transfer.handle(part(1, &vector(&[]), head.clone(), true)).unwrap();
     assert_eq!(outputs, [merge(head), pull_all(2, None)]);
@@ -14,12 +13,8 @@ fn streaming() -> StateTransfer {
 }
 
 fn pull_all(request: u64, after: Option<&str>) -> Output {
-    let parts = vec![
-        PartSelector::Items(Span { after: after.map(key), ..Span::of(table(1)) }),
-        PartSelector::Items(Span::of(table(2))),
-        PartSelector::Requests { after: None },
-    ];
-    Output::PullAll(PullAll { request, parts })
+    let first = Span { after: after.map(key), ..Span::of(table(1)) };
+    pull_spans(request, &[first, Span::of(table(2))])
 }
 
 #[test]
@@ -82,15 +77,10 @@ fn a_stream_that_skips_a_part_is_refused() {
     assert!(streaming().handle(part(3, &vector(&[]), items(&["b"]), true)).is_err());
 }
 
-/// The donor may have been replaced by an earlier release, so the first request is an ordinary pull.
 #[test]
 fn a_new_connection_streams_from_the_first_missing_part() {
     let mut transfer = streaming();
     transfer.handle(part(2, &vector(&[]), items(&["a"]), false)).unwrap();
-    transfer.set_can_stream(false);
-    let rest = PartSelector::Items(Span { after: Some(key("a")), ..Span::of(table(1)) });
-    assert_eq!(transfer.handle(Input::Disconnected).unwrap(), [pull(4, rest)]);
-    transfer.set_can_stream(true);
-    let outputs = transfer.handle(part(4, &vector(&[]), items(&["b"]), false)).unwrap();
-    assert_eq!(outputs, [pull_all(5, Some("b"))]);
+    assert_eq!(transfer.handle(Input::Disconnected).unwrap(), [pull_all(4, Some("a"))]);
+    assert_eq!(transfer.handle(part(4, &vector(&[]), items(&["b"]), false)).unwrap(), []);
 }

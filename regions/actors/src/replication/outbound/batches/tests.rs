@@ -17,7 +17,7 @@ fn packer(compression_level: i32) -> BatchPacker {
 }
 
 fn own(after: u64, up_to: u64) -> BatchRequest {
-    BatchRequest { origin: replica(0), after, up_to, protocol: Protocols::WITH_BASE_VECTORS }
+    BatchRequest { origin: replica(0), after, up_to }
 }
 
 fn run(last: u64, bytes: usize) -> ConsecutiveChanges {
@@ -27,7 +27,7 @@ fn run(last: u64, bytes: usize) -> ConsecutiveChanges {
 /// Packs and shares all that is `wanted`, while the region has this many `streams`.
 fn pack(packer: &BatchPacker, wanted: BatchRequest, streams: u64) -> Arc<PackedBatch> {
     let applied = (0..streams).map(|nth| (replica(nth), wanted.up_to)).collect();
-    let batch = Arc::new(packer.pack(wanted, &run(wanted.up_to, 1), &applied).unwrap());
+    let batch = Arc::new(packer.pack(wanted.origin, &run(wanted.up_to, 1), &applied).unwrap());
     packer.share(wanted, &batch, None);
     batch
 }
@@ -39,9 +39,9 @@ fn shared_end(packer: &BatchPacker, wanted: BatchRequest) -> Option<u64> {
 #[test]
 fn the_base_is_renewed_only_when_a_stream_has_begun() {
     let packer = packer(1);
-    let first = pack(&packer, own(0, 1), 2).base.clone().unwrap();
-    assert_eq!(pack(&packer, own(1, 9), 2).base, Some(Arc::clone(&first)));
-    let later = pack(&packer, own(9, 10), 3).base.clone().unwrap();
+    let first = Arc::clone(&pack(&packer, own(0, 1), 2).base);
+    assert_eq!(pack(&packer, own(1, 9), 2).base, first);
+    let later = Arc::clone(&pack(&packer, own(9, 10), 3).base);
     assert_eq!((first.vector().len(), later.vector().len()), (2, 3));
 }
 
@@ -52,7 +52,6 @@ fn a_peer_shares_the_batch_that_begins_where_it_stands_and_ends_within_its_range
     let ends = [own(5, 9), own(5, 12), own(5, 8), own(4, 9), own(6, 9)];
     assert_eq!(ends.map(|it| shared_end(&packer, it)), [Some(9), Some(9), None, None, None]);
     assert_eq!(shared_end(&packer, BatchRequest { origin: replica(1), ..own(5, 9) }), None);
-    assert_eq!(shared_end(&packer, BatchRequest { protocol: 4, ..own(5, 9) }), None);
 }
 
 #[test]
@@ -61,9 +60,8 @@ fn only_a_batch_of_own_changes_that_reaches_further_replaces_the_shared_one() {
     pack(&packer, own(5, 9), 2);
     pack(&packer, own(0, 9), 2);
     pack(&packer, BatchRequest { origin: replica(1), ..own(9, 20) }, 2);
-    pack(&packer, BatchRequest { protocol: 4, ..own(9, 20) }, 2);
     let applied = (0..2).map(|nth| (replica(nth), 10)).collect();
-    let oversized = packer.pack(own(9, 10), &run(10, 1_001), &applied).unwrap();
+    let oversized = packer.pack(replica(0), &run(10, 1_001), &applied).unwrap();
     packer.share(own(9, 10), &Arc::new(oversized), None);
     assert_eq!(shared_end(&packer, own(5, 20)), Some(9));
 
@@ -86,17 +84,10 @@ fn only_a_short_run_at_the_fastest_level_goes_without_a_huffman_table() {
     let shrinks = |bytes: usize, level| {
         let changes = vec![(0..bytes).map(letter).collect()];
         let run = ConsecutiveChanges { changes, ..run(1, bytes) };
-        let wanted = BatchRequest { protocol: 4, ..own(0, 1) };
-        let batch = packer(level).pack(wanted, &run, &VersionVector::new()).unwrap();
+        let batch = packer(level).pack(replica(0), &run, &VersionVector::new()).unwrap();
         encode_frame(&batch.frame).unwrap().len() < bytes
     };
     assert!(!shrinks(SHORT_RUN_BYTES - 1, 1));
     assert!(shrinks(SHORT_RUN_BYTES, 1));
     assert!(shrinks(SHORT_RUN_BYTES - 1, 2));
-}
-
-#[test]
-fn a_peer_of_protocol_4_gets_whole_changes() {
-    let batch = pack(&packer(1), BatchRequest { protocol: 4, ..own(0, 1) }, 2);
-    assert!(matches!(*batch, PackedBatch { frame: Frame::Batch(_), base: None, .. }));
 }

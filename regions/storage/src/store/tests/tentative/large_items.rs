@@ -17,10 +17,10 @@ fn elements(added: Range<u32>, removed: Range<u32>) -> Operation {
 }
 
 impl Home {
-    fn large_set(options: OverlayOptions, protocol: u8) -> Self {
+    fn large_set(options: OverlayOptions) -> Self {
         let mut home = Self::new(options, DataType::Set, ResolverKind::AddWins);
         let mut catalog = Catalog::clone(home.region.leader.catalog());
-        catalog.upgrade(protocol);
+        catalog.upgrade(5);
         home.region.leader.replace_catalog(Arc::new(catalog));
         home.region.overlay.stage_catalog(home.region.leader.catalog()).unwrap();
         home.change(0..ELEMENTS, 0..0);
@@ -77,10 +77,8 @@ impl Home {
 
 #[test]
 fn a_join_beside_the_leader_follows_writes_and_cuts_and_survives_a_restart() {
-    for (protocol, is_lost, is_cut) in
-        [(5, false, false), (5, false, true), (5, true, false), (5, true, true), (4, false, true)]
-    {
-        let mut home = Home::large_set(OPTIONS, protocol);
+    for (is_lost, is_cut) in [(false, false), (false, true), (true, false), (true, true)] {
+        let mut home = Home::large_set(OPTIONS);
         let earlier = if is_lost { Arc::new(ItemState::new(DataType::Set)) } else { home.latest() };
         home.change(300..303, 0..2);
         let begun = home.damage(earlier);
@@ -95,7 +93,7 @@ fn a_join_beside_the_leader_follows_writes_and_cuts_and_survives_a_restart() {
         }
         home.importer().finish_join(joined).unwrap();
         let is_diff = home.region.overlay.staged_bytes() < 1_500;
-        assert_eq!(is_diff, protocol == 5 && !is_lost);
+        assert_eq!(is_diff, !is_lost);
         home.region.commit();
         assert_eq!(home.members(), (2..if is_cut { 305 } else { 310 }).collect::<Vec<_>>());
         let repaired = home.latest();
@@ -106,7 +104,7 @@ fn a_join_beside_the_leader_follows_writes_and_cuts_and_survives_a_restart() {
 #[test]
 fn a_join_that_is_overtaken_stages_nothing() {
     for is_by_writes in [true, false] {
-        let mut home = Home::large_set(OverlayOptions { seal_bytes: 1_000, ..OPTIONS }, 5);
+        let mut home = Home::large_set(OverlayOptions { seal_bytes: 1_000, ..OPTIONS });
         let lost = Arc::new(ItemState::new(DataType::Set));
         let joined = home.damage(Arc::clone(&lost)).run().unwrap().unwrap();
         if is_by_writes {
@@ -123,7 +121,7 @@ fn a_join_that_is_overtaken_stages_nothing() {
 
 #[test]
 fn only_the_undo_log_of_a_large_item_counts_against_the_bound() {
-    let mut home = Home::large_set(OPTIONS, 5);
+    let mut home = Home::large_set(OPTIONS);
     home.region.overlay = home.region.overlay.with_memory_bound(Some(16 * 8_000));
     assert!(home.latest().footprint().bytes > 8_000);
     home.change(300..301, 0..0);
@@ -134,7 +132,7 @@ fn only_the_undo_log_of_a_large_item_counts_against_the_bound() {
 
 #[test]
 fn an_item_that_always_has_tentative_writes_shares_its_cells_with_its_base() {
-    let mut home = Home::large_set(OPTIONS, 5);
+    let mut home = Home::large_set(OPTIONS);
     for nth in 300..360 {
         home.change(nth..nth + 1, 0..0);
     }
@@ -150,7 +148,7 @@ fn an_item_that_always_has_tentative_writes_shares_its_cells_with_its_base() {
 
 #[test]
 fn a_write_that_is_committed_during_a_join_stays_committed() {
-    let mut home = Home::large_set(OPTIONS, 5);
+    let mut home = Home::large_set(OPTIONS);
     let join = home.damage(Arc::new(ItemState::new(DataType::Set)));
     home.change(300..301, 0..0);
     home.confirm();
@@ -161,7 +159,7 @@ fn a_write_that_is_committed_during_a_join_stays_committed() {
 
 #[test]
 fn a_copy_that_waits_brings_back_no_item_that_was_deleted_and_collected() {
-    let mut home = Home::large_set(OPTIONS, 5);
+    let mut home = Home::large_set(OPTIONS);
     let earlier = home.latest();
     home.change(0..0, 0..1);
     let theirs = home.latest();

@@ -1,7 +1,7 @@
 //! These tests check how a transfer spools and replays the donor's log.
 
 use super::*;
-use crate::state_transfer::{PullAll, TransferPhase};
+use crate::state_transfer::TransferPhase;
 
 const HEAD: &[(&str, u64)] = &[("a", 9)];
 
@@ -14,16 +14,11 @@ fn logged(origin: &str, after: u64, seq: u64) -> TransferEvent {
     TransferEvent::Logged { origin: replica(origin), after, end }
 }
 
-fn pull_records(request: u64) -> TransferAction {
-    pull_from("a", request, PartSelector::Requests { after: None })
-}
-
 /// Returns a world that has the first part of `a`, and waits for the log.
 fn with_head() -> World {
-    let mut world = World::new(None);
+    let mut world = World { shows_spool: true, ..World::new(None) };
     world.report("a", "a", 1);
     world.handle(TransferEvent::Welcomed(vector(HEAD)));
-    world.handle(TransferEvent::Streams);
     let actions = world.handle(pulled(1, HEAD, PartContent::StateHead(head(HEAD))));
     assert_eq!(actions, [follow(&[("a", 9), ("c", 1)])]);
     world
@@ -31,9 +26,7 @@ fn with_head() -> World {
 
 fn copying() -> World {
     let mut world = with_head();
-    let pulls = PullAll { request: 2, parts: vec![PartSelector::Requests { after: None }] };
-    let request = TransferAction::RequestAll { from: region("a"), pulls };
-    assert_eq!(world.later(2 * SECOND).last(), Some(&request));
+    assert_eq!(world.later(2 * SECOND).last(), Some(&pull_records(2)));
     world.handle(TransferEvent::Merged);
     world
 }
