@@ -4,7 +4,6 @@
 //! is too long for either place goes to the [background](crate::background).
 
 use core::fmt::Debug;
-use core::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
@@ -45,8 +44,6 @@ pub struct Executor {
     pub(crate) run_script: ScriptEngine,
     pub(crate) subscribers: Arc<dyn Subscribers>,
     pub(crate) observer: Box<dyn ExecutionObserver>,
-    /// True once protocol 5 is recorded. It spares each command a look at the catalog.
-    pub(crate) is_upgraded: AtomicBool,
     pub(crate) listener: OnceLock<Arc<dyn CommandListener>>,
     /// The scripts that other regions forward by their digests.
     pub(crate) forwarded_scripts: ScriptCache,
@@ -88,7 +85,6 @@ impl Executor {
             run_script,
             subscribers,
             observer,
-            is_upgraded: AtomicBool::new(false),
             listener: OnceLock::new(),
             forwarded_scripts,
             cursors,

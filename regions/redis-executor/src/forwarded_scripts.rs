@@ -21,7 +21,7 @@ use crate::executor::PipelineJob;
 use crate::script_cache::ScriptCache;
 use crate::unit::{Invocation, RepeatedScripts};
 
-/// The word before an `EVAL` that has the number of an earlier source in place of its own, since protocol 5.
+/// The word before an `EVAL` that has the number of an earlier source in place of its own.
 const SAME_SCRIPT: &[u8] = b"SAME";
 /// The word before a digest and its `EVAL`, whose source may be empty.
 const WITH_DIGEST: &[u8] = b"SHA1";
@@ -79,8 +79,7 @@ impl InvocationEncoder {
 
     pub(crate) fn encode(&mut self, invocation: &Invocation, body: &mut Vec<u8>) {
         let request = &invocation.request;
-        let (prefix, script) = if let Some(number) = self.repeated.number_of(invocation, self.gate)
-        {
+        let (prefix, script) = if let Some(number) = self.repeated.number_of(invocation) {
             (vec![SAME_SCRIPT.into()], number.to_string().as_bytes().into())
         } else if let Some(digest) = invocation.digest.as_deref()
             && request[1].len() > SHORT_SCRIPT_BYTES

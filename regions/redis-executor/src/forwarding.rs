@@ -4,13 +4,11 @@
 //! client's region publishes. A message must follow the connection's earlier writes and messages, and only that region
 //! knows them.
 
-use core::sync::atomic::Ordering;
 use std::sync::Arc;
 
-use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemLimits;
 use tombolo_keyspace::Command;
-use tombolo_protocol::{ItemRequest, ItemResponse, RedisMessage};
+use tombolo_protocol::{ItemRequest, ItemResponse};
 use tombolo_region::{
     Client, ClientContext, ForwardReply, ForwardRequest, RequestError, SubmitError,
 };
@@ -24,28 +22,13 @@ use crate::forwarded_scripts::{InvocationDecoder, InvocationEncoder, LACKS_SCRIP
 use crate::pipeline::{DATABASES, Pipeline, table_of};
 use crate::unit::Unit;
 
-/// The first byte of a pipeline that only the home may answer, since protocol 5.
+/// The first byte of a pipeline that only the home may answer.
 const FOR_HOME: u8 = b'H';
-/// The first byte of any other pipeline, since protocol 5.
+/// The first byte of any other pipeline.
 const FOR_ANY: u8 = b'A';
-
-/// The commands that a home reads since protocol 5.
-const NEWER_COMMANDS: &str = "bitcount bitfield bitfield_ro bitop bitpos copy getbit lcs memory \
-    pfadd pfcount pfmerge setbit spublish xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending \
-    xrange xread xreadgroup xrevrange xsetid xtrim zdiff zdiffstore zinter zintercard zinterstore zunion \
-    zunionstore";
 
 /// The first protocol in which a home reads `SORT` and `SORT_RO`.
 const SORT_PROTOCOL_MIN: u8 = 6;
-
-/// The region that publishes the messages of a forwarded pipeline.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Publisher {
-    /// The client's region, which knows the connection's other writes and messages.
-    Sender,
-    /// The region that executes it, before protocol 5.
-    Receiver,
-}
 
 impl PipelineJob {
     /// Returns the pipeline in the newest form that all regions read.
@@ -73,19 +56,15 @@ impl Executor {
         database: usize,
         command: &Command,
     ) -> Result<(), RequestError> {
-        let sorts = matches!(command.name, "sort" | "sort_ro");
-        if !sorts && self.is_upgraded.load(Ordering::Relaxed) {
+        if !matches!(command.name, "sort" | "sort_ro") {
             return Ok(());
         }
-        let protocol_min = if sorts { SORT_PROTOCOL_MIN } else { RedisMessage::PROTOCOL_MIN };
         let view = self.region.view();
-        if view.catalog().gate().allows(protocol_min) {
-            self.is_upgraded.store(true, Ordering::Relaxed);
-        } else if let Some(table) = view.catalog().by_name(table_of(database))
+        if !view.catalog().gate().allows(SORT_PROTOCOL_MIN)
+            && let Some(table) = view.catalog().by_name(table_of(database))
             && table.shape.strategy.home().is_some()
-            && (sorts || NEWER_COMMANDS.split(' ').any(|name| name == command.name))
         {
-            return Err(self.region.upgrade_needed(protocol_min));
+            return Err(self.region.upgrade_needed(SORT_PROTOCOL_MIN));
         }
         Ok(())
     }
@@ -112,13 +91,8 @@ impl Executor {
         Ok(())
     }
 
-    /// Executes a pipeline that another region has forwarded. If that region does not publish the messages itself,
-    /// `publish` gets them, with the changes that they must follow.
-    pub async fn answer(
-        self: &Arc<Self>,
-        request: &ForwardRequest,
-        publish: impl AsyncFnOnce(&VersionVector, Vec<ChannelMessage>),
-    ) -> ForwardReply {
+    /// Executes a pipeline that another region has forwarded.
+    pub async fn answer(self: &Arc<Self>, request: &ForwardRequest) -> ForwardReply {
         let execute = async move |context: &mut ClientContext, request| {
             let mut invocations = InvocationDecoder::new(&self.forwarded_scripts);
             let decoded = match request {
@@ -130,15 +104,12 @@ impl Executor {
             if invocations.lacks_script {
                 return Ok(ItemResponse::Replies(LACKS_SCRIPT.to_vec()));
             }
-            let Some((pipeline, publisher)) = decoded else {
+            let Some(pipeline) = decoded else {
                 return Err(RequestError::Unsupported("the home region cannot read the command"));
             };
             let protocol = pipeline.protocol;
             let memory = self.unit_memory(context);
-            let mut effects = self.execute(context, &memory, None, pipeline).await?;
-            if publisher == Publisher::Receiver {
-                publish(context.session.written(), core::mem::take(&mut effects.messages)).await;
-            }
+            let effects = self.execute(context, &memory, None, pipeline).await?;
             Ok(ItemResponse::Replies(encode_answer(effects, protocol)))
         };
         Client::answer_by(&request.body, execute).await.reply
@@ -146,10 +117,7 @@ impl Executor {
 }
 
 fn encode_pipeline(pipeline: &Pipeline, gate: Gate, sources: Sources) -> Vec<u8> {
-    let mut body = Vec::new();
-    if gate.allows(RedisMessage::PROTOCOL_MIN) {
-        body.push(if pipeline.needs_home { FOR_HOME } else { FOR_ANY });
-    }
+    let mut body = vec![if pipeline.needs_home { FOR_HOME } else { FOR_ANY }];
     body.push(if pipeline.protocol == Protocol::Resp2 { b'2' } else { b'3' });
     let named = |name: &str, arguments: &[Bytes]| [&[name.as_bytes().into()], arguments].concat();
     let mut encoder = InvocationEncoder::new(gate, sources);
@@ -173,11 +141,12 @@ fn decode_pipeline(
     table: &str,
     body: &[u8],
     decoder: &mut InvocationDecoder<'_>,
-) -> Option<(Pipeline, Publisher)> {
+) -> Option<Pipeline> {
     let database = (0..DATABASES).find(|database| table_of(*database) == table)?;
-    let (publisher, mut rest) = match body {
-        [FOR_HOME | FOR_ANY, rest @ ..] => (Publisher::Sender, rest),
-        _ => (Publisher::Receiver, body),
+    let mut rest = match body {
+        [FOR_HOME | FOR_ANY, rest @ ..] => rest,
+        // An earlier release omits that byte until its catalog has recorded protocol 5.
+        _ => body,
     };
     let protocol = if *rest.split_off_first()? == b'2' { Protocol::Resp2 } else { Protocol::Resp3 };
     let mut units = vec![decode_unit(&mut rest, decoder)?];
@@ -187,7 +156,7 @@ fn decode_pipeline(
     let mut pipeline = Pipeline::new(database, protocol, units);
     pipeline.needs_home = body.first() == Some(&FOR_HOME);
     pipeline.is_forwarded = true;
-    Some((pipeline, publisher))
+    Some(pipeline)
 }
 
 fn decode_unit(body: &mut &[u8], decoder: &mut InvocationDecoder<'_>) -> Option<Unit> {
@@ -273,7 +242,7 @@ mod tests {
         encode_pipeline(pipeline, gate(protocol), Sources::Omitted)
     }
 
-    fn decode(table: &str, body: &[u8]) -> Option<(Pipeline, Publisher)> {
+    fn decode(table: &str, body: &[u8]) -> Option<Pipeline> {
         let cache = ScriptCache::new(&MemoryBudget::unlimited());
         decode_pipeline(table, body, &mut InvocationDecoder::new(&cache))
     }
@@ -287,17 +256,14 @@ mod tests {
         let body =
             "3*3|$5|MULTI|$1|k|$1|v|*2|$4|incr|$1|k|*1|$4|EXEC|*2|$3|GET|$0||*2|$5|WATCH|$1|k|"
                 .replace('|', "\r\n");
-        let (pipeline, publisher) = decode("redis-15", body.as_bytes()).unwrap();
+        let pipeline = decode("redis-15", body.as_bytes()).unwrap();
         assert!(matches!(pipeline.units(), [Unit::Multi { .. }, Unit::One(_), Unit::Watch(_)]));
-        assert_eq!(publisher, Publisher::Receiver);
-        assert_eq!(encode(&pipeline, 4), body.as_bytes());
+        assert!(!pipeline.needs_home);
         for (first, needs_home) in [('A', false), ('H', true)] {
             let newer = format!("{first}{body}");
-            let (pipeline, publisher) = decode("redis-15", newer.as_bytes()).unwrap();
+            let pipeline = decode("redis-15", newer.as_bytes()).unwrap();
             assert_eq!(pipeline.needs_home, needs_home);
-            assert_eq!(publisher, Publisher::Sender);
             assert_eq!(encode(&pipeline, 5), newer.as_bytes());
-            assert_eq!(encode(&pipeline, 4), body.as_bytes());
         }
         for (table, body) in [
             ("redis-16", &*body),
@@ -314,10 +280,8 @@ mod tests {
     fn a_repeated_script_travels_once() {
         let both = "*3|$4|eval|$1|a|$1|0|*3|$4|eval|$1|b|$1|0|";
         let body = |number| lines(&format!("A2{both}*4|$4|SAME|$7|eval_ro|$1|{number}|$1|0|"));
-        let (pipeline, _) = decode("redis-0", &body(1)).unwrap();
+        let pipeline = decode("redis-0", &body(1)).unwrap();
         assert_eq!(encode(&pipeline, 5), body(1));
-        let spelled = lines(&format!("2{both}*3|$7|eval_ro|$1|b|$1|0|"));
-        assert_eq!(encode(&pipeline, 4), spelled);
         assert!(decode("redis-0", &body(2)).is_none());
     }
 
@@ -335,7 +299,7 @@ mod tests {
             let mut decoder = InvocationDecoder::new(&cache);
             let pipeline = decode_pipeline("redis-0", body, &mut decoder);
             assert_eq!(decoder.lacks_script, pipeline.is_none());
-            pipeline.map(|(pipeline, _)| pipeline)
+            pipeline
         };
         assert!(receive(&omitted).is_none());
         assert_eq!(encode(&receive(&included).unwrap(), 6), omitted);
@@ -347,10 +311,10 @@ mod tests {
     #[test]
     fn a_short_script_and_a_new_one_travel_as_their_sources() {
         let short = lines("A2*5|$4|SHA1|$2|d1|$4|eval|$1|a|$1|0|");
-        let (pipeline, _) = decode("redis-0", &short).unwrap();
+        let pipeline = decode("redis-0", &short).unwrap();
         assert_eq!(encode(&pipeline, 6), lines("A2*3|$4|eval|$1|a|$1|0|"));
         let new = lines(&format!("A2*3|$4|eval|$257|{}|$1|0|", "x".repeat(257)));
-        let (pipeline, _) = decode("redis-0", &new).unwrap();
+        let pipeline = decode("redis-0", &new).unwrap();
         assert_eq!(encode(&pipeline, 6), new);
     }
 

@@ -5,8 +5,6 @@ use std::collections::BTreeMap;
 
 use tombolo_datatypes::Work;
 use tombolo_keyspace::{Abort, Command, KeyAccess, Transaction, check_arity};
-use tombolo_protocol::RedisMessage;
-use tombolo_replication::Gate;
 use tombolo_resp::{Bytes, Reply};
 
 /// The work of a typical script beside its arguments.
@@ -149,11 +147,11 @@ pub struct RepeatedScripts {
 }
 
 impl RepeatedScripts {
-    /// Returns the number of the command's script, if an earlier command shares it and all regions read such numbers.
-    pub fn number_of(&mut self, invocation: &Invocation, gate: Gate) -> Option<usize> {
+    /// Returns the number of the command's script, if an earlier command shares it.
+    pub fn number_of(&mut self, invocation: &Invocation) -> Option<usize> {
         let source = invocation.script()?;
         let unused = self.by_address.len();
         let number = *self.by_address.entry(source.as_ptr().addr()).or_insert(unused);
-        (number < unused && gate.allows(RedisMessage::PROTOCOL_MIN)).then_some(number)
+        (number < unused).then_some(number)
     }
 }

@@ -77,7 +77,7 @@ impl ForwardHandler for SimulatedRedis {
         {
             request.body = body;
         }
-        Box::pin(async move { self.executor.answer(&request, async |_, _| {}).await })
+        Box::pin(async move { self.executor.answer(&request).await })
     }
 }
 

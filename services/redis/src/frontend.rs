@@ -21,9 +21,6 @@ use crate::ServerState;
 use crate::clients::tcp_stream_of;
 use crate::error::refused;
 
-/// Stands for the clients of other regions. Connections count from 1.
-const FOREIGN_CONNECTION: usize = 0;
-
 pub(crate) struct ConnectionFrontend<'a> {
     pub(crate) server: Arc<ServerState>,
     pub(crate) admission: &'a Admission,
@@ -75,12 +72,7 @@ impl ExecutionObserver for BackgroundCounter {
 
 impl ForwardHandler for ServerState {
     fn answer(self: Arc<Self>, _: RegionId, request: ForwardRequest) -> ForwardAnswer {
-        Box::pin(async move {
-            let publish = async |after: &VersionVector, messages| {
-                self.publish(FOREIGN_CONNECTION, after, messages).await;
-            };
-            self.executor.answer(&request, publish).await
-        })
+        Box::pin(async move { self.executor.answer(&request).await })
     }
 }
 

@@ -250,7 +250,7 @@ impl ServerState {
 
     /// Follows the links and the members. Returns true if a link has begun to work.
     fn check_links(&self) -> bool {
-        let connected = self.region.connected_peers(ListenerReport::PROTOCOL_MIN);
+        let connected = self.region.connected_peers(0);
         let members = self.region.members();
         let mut table = self.peers.table.lock();
         let has_new_link = connected.iter().any(|region| !table.connected.contains(region));

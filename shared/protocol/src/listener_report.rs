@@ -111,9 +111,6 @@ impl ChannelDigest {
 }
 
 impl ListenerReport {
-    /// The first protocol that reads it.
-    pub const PROTOCOL_MIN: u8 = 5;
-
     /// Encodes the report.
     pub fn encode(&self) -> Result<Vec<u8>, EncodeError> {
         let ListenerStatus { address, is_advertised, is_ready, master_names } = self.status.clone();

@@ -21,9 +21,6 @@ pub struct RedisMessage<'a> {
 }
 
 impl<'a> RedisMessage<'a> {
-    /// The first protocol that reads it.
-    pub const PROTOCOL_MIN: u8 = 5;
-
     /// Encodes the message.
     pub fn encode(&self) -> Result<Vec<u8>, EncodeError> {
         let mut bytes =

@@ -9,7 +9,6 @@ use tombolo_causality::{RegionId, VersionVector};
 use tombolo_keyspace::ChannelKind;
 use tombolo_protocol::{DecodeError, EncodeError, Publication, RedisMessage};
 use tombolo_region::host;
-use tombolo_replication::Gate;
 use tombolo_resp::Bytes;
 
 use super::waiting::PublishedMessage;
@@ -18,10 +17,10 @@ use crate::ServerState;
 /// The start of a publication's channel, if its fragments form a [`RedisMessage`]. The Redis channel follows.
 const PREFIX: &[u8] = b"redis5/";
 
-/// The same for a shard channel. Before protocol 5 a region has no subscribers of those, and does not listen here.
+/// The same for a shard channel.
 const SHARD_PREFIX: &[u8] = b"redis-shard/";
 
-/// The same if they form only the content, as before protocol 5.
+/// The same if they form only the content. An earlier release sends that until it has recorded protocol 5.
 const BARE_PREFIX: &[u8] = b"redis/";
 
 /// The start of all three.
@@ -40,13 +39,12 @@ struct Assembly {
     bytes: Vec<u8>,
 }
 
-/// Returns the fragments of a message, in the newest form that all regions read.
-fn encode(published: &PublishedMessage, gate: Gate) -> Result<Vec<Publication>, EncodeError> {
+/// Returns the fragments of a message.
+fn encode(published: &PublishedMessage) -> Result<Vec<Publication>, EncodeError> {
     let PublishedMessage { connection, after, kind, channel, content, .. } = published;
     let prefix = match kind {
         ChannelKind::Shard => SHARD_PREFIX,
-        ChannelKind::Ordinary if gate.allows(RedisMessage::PROTOCOL_MIN) => PREFIX,
-        ChannelKind::Ordinary => return Ok(fragments(&[BARE_PREFIX, channel].concat(), content)),
+        ChannelKind::Ordinary => PREFIX,
     };
     let message = RedisMessage { connection: *connection, after: after.clone(), content };
     Ok(fragments(&[prefix, channel].concat(), &message.encode()?))
@@ -109,7 +107,7 @@ impl Assembly {
 
 impl ServerState {
     pub(super) fn send_to_regions(&self, published: &PublishedMessage) {
-        match encode(published, self.region.view().catalog().gate()) {
+        match encode(published) {
             Ok(fragments) => {
                 for fragment in &fragments {
                     self.region.pubsub().publish(fragment);
@@ -136,12 +134,11 @@ impl ServerState {
 #[cfg(test)]
 mod tests {
     use tombolo_causality::{Incarnation, ReplicaId};
-    use tombolo_replication::Catalog;
 
     use super::*;
 
     #[test]
-    fn a_message_names_its_writes_only_once_all_regions_read_that() {
+    fn a_message_names_its_writes_unless_an_earlier_release_sends_it_bare() {
         let region = RegionId::new("a").unwrap();
         let after: VersionVector =
             [(ReplicaId::new(region, Incarnation(1)), 5)].into_iter().collect();
@@ -153,12 +150,11 @@ mod tests {
             channel: Bytes::from(*b"c"),
             content: Bytes::from(*b"hi"),
         };
-        for (protocol, channel, after) in
-            [(4, "redis/c", VersionVector::new()), (5, "redis5/c", after)]
+        let bare = fragments(b"redis/c", b"hi").remove(0);
+        let whole = encode(&sent).unwrap().remove(0);
+        for (fragment, channel, after) in
+            [(bare, "redis/c", VersionVector::new()), (whole, "redis5/c", after)]
         {
-            let mut catalog = Catalog::default();
-            catalog.upgrade(protocol);
-            let fragment = encode(&sent, catalog.gate()).unwrap().remove(0);
             assert_eq!(fragment.channel, channel.as_bytes());
             let bytes = Assembly::default().add(&fragment.payload).unwrap();
             let received = decode(region, &fragment.channel, &bytes).unwrap();

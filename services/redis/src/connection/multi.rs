@@ -2,7 +2,6 @@
 
 use tombolo_keyspace::KeyAccess;
 use tombolo_redis_executor::{Invocation, RepeatedScripts, Unit, WatchedKeys};
-use tombolo_replication::Gate;
 use tombolo_resp::{Bytes, Parser, Reply};
 
 use super::RedisConnection;
@@ -45,9 +44,9 @@ struct QueuedCommand {
 
 impl Multi {
     /// Takes back the bytes of an earlier script that `request` shares, before the request adds them again.
-    fn discount(&mut self, request: &AdmittedRequest, gate: Gate) {
+    fn discount(&mut self, request: &AdmittedRequest) {
         if let AdmittedRequest::Data(invocation) = request
-            && self.repeated_scripts.number_of(invocation, gate).is_some()
+            && self.repeated_scripts.number_of(invocation).is_some()
         {
             self.bytes -= invocation.request[1].len();
         }
@@ -161,7 +160,7 @@ impl RedisConnection<'_> {
             AdmittedRequest::Other(CommandAction::Script, _) => return Ok(Some(request)),
             _ if self.command == "client|reply" => return Err(Reply::error(NOT_ALLOWED)),
             _ => {
-                multi.discount(&request, self.server.region.view().catalog().gate());
+                multi.discount(&request);
                 multi.add(request, bytes_max)?;
                 self.pending.add_reply(Reply::Status("QUEUED".into()));
             }
