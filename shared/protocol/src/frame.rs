@@ -12,10 +12,8 @@ mod batch;
 mod catch_up;
 mod codec;
 mod forward;
-mod members;
 mod part;
 mod reconcile;
-mod tables;
 
 use serde::{Deserialize, Serialize};
 use tombolo_agreement::Packet;
@@ -27,9 +25,7 @@ use tombolo_replication::{RunningHash, StreamPosition};
 
 pub use self::codec::{FRAME_HEADER_BYTES, FrameError, FrameHeader, decode_frame, encode_frame};
 pub use self::forward::{Forward, Forwarded};
-pub use self::members::{MemberAction, MemberReply};
 pub use self::part::{FrameAssembler, FramePart, split_frame};
-pub use self::tables::{TableAction, TableReply, TableRequest};
 
 /// A message from one region to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,29 +92,29 @@ pub enum Frame {
     TableRequest {
         /// The request id, unique on this connection.
         request: u64,
-        /// The command.
-        what: TableRequest,
+        /// The encoded command, which this release does not read.
+        command: Vec<u8>,
     },
-    /// The response to a table request.
-    TableReply {
+    /// The refusal of a table request.
+    TableRefused {
         /// The request id.
         request: u64,
-        /// The result.
-        reply: TableReply,
+        /// An error code of the REST contract.
+        code: String,
     },
     /// A request that the sequencer add or remove a member. It is refused like a table command.
     MemberRequest {
         /// The request id, unique on this connection.
         request: u64,
-        /// The command.
-        what: MemberAction,
+        /// The encoded command, which this release does not read.
+        command: Vec<u8>,
     },
-    /// The response to a member request.
-    MemberReply {
+    /// The refusal of a member request.
+    MemberRefused {
         /// The request id.
         request: u64,
-        /// The result.
-        reply: MemberReply,
+        /// An error code of the REST contract.
+        code: String,
     },
     /// A client's request that the sender cannot answer.
     Forward(Forward),

@@ -80,8 +80,8 @@ pub use error::{DecodeError, EncodeError};
 pub use exceptions::{decode_exceptions, encode_exceptions};
 pub use frame::{
     BatchFrame, Echo, FRAME_HEADER_BYTES, Forward, Forwarded, Frame, FrameAssembler, FrameError,
-    FrameHeader, FramePart, Hello, MemberAction, MemberReply, Publication, Purpose, RefusalCode,
-    TableAction, TableReply, TableRequest, Welcome, decode_frame, encode_frame, split_frame,
+    FrameHeader, FramePart, Hello, Publication, Purpose, RefusalCode, Welcome, decode_frame,
+    encode_frame, split_frame,
 };
 pub use handshake::{
     HandshakeRefusal, Protocols, ReleaseTooOld, evidence_from_refusal, initial_donor,

@@ -15,7 +15,7 @@ use arc_swap::ArcSwap;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{sleep, timeout};
 use tombolo_causality::{ReplicaId, VersionVector};
-use tombolo_protocol::{BaseVector, Echo, Frame, MemberReply, RefusalCode, TableReply};
+use tombolo_protocol::{BaseVector, Echo, Frame, RefusalCode};
 use tombolo_replication::intake::Input;
 use tombolo_replication::lag::HeartbeatDelay;
 use tombolo_replication::state_transfer::EndOfLog;
@@ -213,11 +213,12 @@ impl InboundConnection {
                 Ok(())
             }
             Frame::TableRequest { request, .. } => {
-                self.refuse_call(Frame::TableReply { request, reply: TableReply::retry_later() });
+                self.refuse_call(Frame::TableRefused { request, code: "unavailable".to_owned() });
                 Ok(())
             }
             Frame::MemberRequest { request, .. } => {
-                self.refuse_call(Frame::MemberReply { request, reply: MemberReply::retry_later() });
+                let code = "membership_pending".to_owned();
+                self.refuse_call(Frame::MemberRefused { request, code });
                 Ok(())
             }
             Frame::Quarantined { dots } => {

@@ -7,10 +7,7 @@ use std::thread;
 use serde_json::json;
 use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{Delta, ItemLimits};
-use tombolo_protocol::{
-    Frame, Hello, MemberAction, MemberReply, Protocols, Purpose, RefusalCode, TableAction,
-    TableReply, TableRequest, Welcome, encode_frame,
-};
+use tombolo_protocol::{Frame, Hello, Protocols, Purpose, RefusalCode, Welcome, encode_frame};
 use tombolo_replication::StreamPosition;
 
 use crate::support::{
@@ -191,19 +188,16 @@ fn a_long_string_names_the_member_of_an_earlier_release() {
 fn the_calls_that_an_earlier_release_forwards_are_refused_for_now() {
     let cluster = start();
     let (mut link, _) = dial_as_b(cluster.at("a"), OLDEST);
-    let name = "notes".to_owned();
-    let drop = TableRequest { name, action: TableAction::Drop, condition: None, idempotency: None };
-    let remove = MemberAction::Remove { region: replica("a").region };
+    let drop = b"\x05notes\x01\0\0".to_vec();
+    let remove = b"\x01\x01a".to_vec();
     send(&mut link, &Frame::Sequencer { region: replica("a").region });
-    send(&mut link, &Frame::TableRequest { request: 1, what: drop });
-    send(&mut link, &Frame::MemberRequest { request: 2, what: remove });
+    send(&mut link, &Frame::TableRequest { request: 1, command: drop });
+    send(&mut link, &Frame::MemberRequest { request: 2, command: remove });
 
     let frames = std::iter::repeat_with(|| read_frame(&mut link).unwrap());
     let is_reply =
-        |frame: &Frame| matches!(frame, Frame::TableReply { .. } | Frame::MemberReply { .. });
+        |frame: &Frame| matches!(frame, Frame::TableRefused { .. } | Frame::MemberRefused { .. });
     let replies: Vec<_> = frames.filter(is_reply).take(2).collect();
-    let table = TableReply::Refused { code: "unavailable".to_owned() };
-    let member = MemberReply::Refused { code: "membership_pending".to_owned() };
-    assert_eq!(replies[0], Frame::TableReply { request: 1, reply: table });
-    assert_eq!(replies[1], Frame::MemberReply { request: 2, reply: member });
+    assert_eq!(replies[0], Frame::TableRefused { request: 1, code: "unavailable".into() });
+    assert_eq!(replies[1], Frame::MemberRefused { request: 2, code: "membership_pending".into() });
 }

@@ -14,18 +14,21 @@ use super::reconcile::{
     decode_compare, decode_compared, decode_offer, decode_offered, encode_compare, encode_compared,
     encode_offer, encode_offered,
 };
-use super::{BatchFrame, Frame, Hello, Publication, Welcome, tables};
+use super::{BatchFrame, Frame, Hello, Publication, Welcome};
 use crate::agreement::{decode_packet, encode_packet};
 use crate::envelope::{append, decode_exact, length, strip_version, take, to_usize};
 use crate::exceptions::{decode_dots, encode_dots};
 use crate::limits::HOLDERS_MAX;
-use crate::rules::{ascending, at_most};
+use crate::rules::{ascending, at_most, require};
 use crate::start::{decode_start_ids, encode_start_ids};
 use crate::vector::{append_horizon, decode_horizon, decode_vector, encode_vector};
 use crate::wire::{HelloV1, HolderV1, WelcomeV1};
 use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
+
+/// The outcome that marks a table reply or a member reply as a refusal.
+const REFUSAL: u8 = 2;
 
 /// The size of the length and checksum before each frame.
 pub const FRAME_HEADER_BYTES: usize = 8;
@@ -134,11 +137,11 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
             let wire = (encode_vector(vector)?, echo);
             append("acknowledgement", begin(kind::ACKNOWLEDGE), &wire)
         }
-        Frame::TableRequest { request, what } => {
-            append("table request", begin(kind::TABLE_REQUEST), &(request, tables::encode(what)?))
+        Frame::TableRequest { request, command } => {
+            encode_call(kind::TABLE_REQUEST, *request, command)
         }
-        Frame::TableReply { request, reply } => {
-            append("table reply", begin(kind::TABLE_REPLY), &(request, reply))
+        Frame::TableRefused { request, code } => {
+            append("table reply", begin(kind::TABLE_REPLY), &(request, REFUSAL, code))
         }
         Frame::Forward(forward) => {
             append("forwarded request", begin(kind::FORWARD), &encode_forward(forward)?)
@@ -180,11 +183,11 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
         Frame::OutOfLog { origin, after } => {
             append("end-of-log notice", begin(kind::OUT_OF_LOG), &(origin, after))
         }
-        Frame::MemberRequest { request, what } => {
-            append("member request", begin(kind::MEMBER_REQUEST), &(request, what))
+        Frame::MemberRequest { request, command } => {
+            encode_call(kind::MEMBER_REQUEST, *request, command)
         }
-        Frame::MemberReply { request, reply } => {
-            append("member reply", begin(kind::MEMBER_REPLY), &(request, reply))
+        Frame::MemberRefused { request, code } => {
+            append("member reply", begin(kind::MEMBER_REPLY), &(request, REFUSAL, code))
         }
         Frame::Quarantined { dots } => {
             append("exceptions", begin(kind::QUARANTINED), &encode_dots(dots)?)
@@ -277,12 +280,12 @@ fn decode_content(kind: u8, body: &[u8]) -> Result<Frame, DecodeError> {
             Frame::Acknowledge { vector: decode_vector(vector)?, echo }
         }
         kind::TABLE_REQUEST => {
-            let (request, what) = decode_exact("table request", body)?;
-            Frame::TableRequest { request, what: tables::decode(what)? }
+            let (request, command) = take("table request", body)?;
+            Frame::TableRequest { request, command: command.to_vec() }
         }
         kind::TABLE_REPLY => {
-            let (request, reply) = decode_exact("table reply", body)?;
-            Frame::TableReply { request, reply }
+            let (request, code) = decode_refusal("table reply", body)?;
+            Frame::TableRefused { request, code }
         }
         kind::FORWARD => Frame::Forward(decode_forward(&decode_exact("forwarded request", body)?)?),
         kind::FORWARDED => {
@@ -335,15 +338,27 @@ fn decode_content(kind: u8, body: &[u8]) -> Result<Frame, DecodeError> {
         kind::REQUEST_STARTS => decode_exact("request", body).map(|()| Frame::RequestStarts)?,
         kind::STARTS => Frame::Starts(decode_start_ids(body)?),
         kind::MEMBER_REQUEST => {
-            let (request, what) = decode_exact("member request", body)?;
-            Frame::MemberRequest { request, what }
+            let (request, command) = take("member request", body)?;
+            Frame::MemberRequest { request, command: command.to_vec() }
         }
         kind::MEMBER_REPLY => {
-            let (request, reply) = decode_exact("member reply", body)?;
-            Frame::MemberReply { request, reply }
+            let (request, code) = decode_refusal("member reply", body)?;
+            Frame::MemberRefused { request, code }
         }
         kind => return Err(DecodeError::UnknownKind { what: "frames", kind }),
     })
+}
+
+fn encode_call(kind: u8, request: u64, command: &[u8]) -> Result<Vec<u8>, EncodeError> {
+    let mut out = append("request", begin(kind), &request)?;
+    out.extend_from_slice(command);
+    Ok(out)
+}
+
+fn decode_refusal(what: &'static str, body: &[u8]) -> Result<(u64, String), DecodeError> {
+    let (request, outcome, code): (_, u8, _) = decode_exact(what, body)?;
+    require(what, outcome == REFUSAL)?;
+    Ok((request, code))
 }
 
 fn decode_padding(zeros: &[u8]) -> Result<Frame, DecodeError> {

@@ -10,8 +10,7 @@ use tombolo_datatypes::{
     CellEntry, DataType, ItemState, JsonText, Live, RegisterState, TypeState, WriteId,
 };
 use tombolo_protocol::{
-    BaseVector, BatchFrame, Echo, Frame, Hello, Protocols, Purpose, RefusalCode, TableAction,
-    TableReply, TableRequest, encode_frame,
+    BaseVector, BatchFrame, Echo, Frame, Hello, Protocols, Purpose, RefusalCode, encode_frame,
 };
 use tombolo_replication::reconciler::{Compared, Comparison, ItemCopy, Offer};
 use tombolo_replication::state_transfer::{PartSelector, Pull};
@@ -100,25 +99,18 @@ fn invalid_frames_disconnect_a_fake_peer_and_the_real_one_reconnects() {
         Frame::RelativeBatch { base: BaseVector::default().id(), batch }
     };
     let echo = Echo { sent_us: u64::MAX, wall_us: u64::MAX };
-    let reply = TableReply::Refused { code: "a".repeat(1_000) };
-    let drop = TableRequest {
-        name: "\0".repeat(1_000),
-        action: TableAction::Drop,
-        condition: None,
-        idempotency: None,
-    };
     let frames = [
         Frame::Hello(hello_of("tombolo", "b")),
         Frame::RequestChanges { origin: replica("a"), after: 0, up_to: u64::MAX },
         Frame::Acknowledge { vector: VersionVector::new(), echo: Some(echo) },
-        Frame::TableReply { request: u64::MAX, reply },
+        Frame::TableRefused { request: u64::MAX, code: "a".repeat(1_000) },
         batch(1 << 20, random.bytes(1_000)),
         batch(u32::MAX, random.bytes(1_000)),
         batch(0, Vec::new()),
     ];
     let mut nonsense: Vec<_> = frames.iter().map(|frame| encode_frame(frame).unwrap()).collect();
     // A table request does not end the connection, but the garbage after it does.
-    let question = Frame::TableRequest { request: 0, what: drop };
+    let question = Frame::TableRequest { request: 0, command: vec![0; 1_000] };
     nonsense.push([encode_frame(&question).unwrap(), vec![0xff; 64]].concat());
     nonsense.push(vec![0xff; 64]);
     nonsense.push(random.bytes(100_000));

@@ -7,11 +7,9 @@ use proptest::option;
 use proptest::prelude::*;
 use tombolo_protocol::{
     BatchFrame, Echo, FRAME_HEADER_BYTES, Forward, Forwarded, Frame, FrameError, FrameHeader,
-    Hello, MemberAction, MemberReply, Purpose, RefusalCode, RegionPosition, TableAction,
-    TableReply, TableRequest, Welcome, decode_frame,
+    Hello, Purpose, RefusalCode, RegionPosition, Welcome, decode_frame,
 };
 use tombolo_replication::idempotency::IdempotencyKeyHash;
-use tombolo_replication::leader::Condition;
 use tombolo_replication::reconciler::{
     Compare, Compared, Comparison, ItemCopy, Offer, Offered, Span,
 };
@@ -22,8 +20,8 @@ use tombolo_replication::state_transfer::{
 use tombolo_replication::{Digest, Key, RunningHash};
 
 use super::values::{
-    catalog, dot, exceptions, idempotent_request, key, ledger_record, number, position,
-    region_position, replica, stamp, state, table, vector,
+    catalog, exceptions, key, ledger_record, number, position, region_position, replica, stamp,
+    state, table, vector,
 };
 
 /// Reads one frame from a connection's buffer. Returns `None` if it needs more bytes.
@@ -96,36 +94,14 @@ fn batch() -> impl Strategy<Value = Frame> {
     )
 }
 
-fn table_frame() -> impl Strategy<Value = Frame> {
-    let text = ".{0,20}";
-    let action = prop_oneof![
-        (text, text, text).prop_map(|(data_type, resolver, consistency)| {
-            TableAction::Define { data_type, resolver, consistency }
-        }),
-        Just(TableAction::Drop),
-        option::of(text).prop_map(|consistency| TableAction::Alter { consistency }),
-    ];
-    let condition = prop_oneof![
-        Just(Condition::Absent),
-        Just(Condition::Present),
-        vec(vector().prop_map(Into::into), 0..4).prop_map(Condition::Versions),
-    ];
-    let what = (text, action, option::of(condition), option::of(idempotent_request())).prop_map(
-        |(name, action, condition, idempotency)| TableRequest {
-            name,
-            action,
-            condition,
-            idempotency,
-        },
-    );
-    let reply = prop_oneof![
-        dot().prop_map(|dot| TableReply::Done { dot }),
-        dot().prop_map(|dot| TableReply::Exists { dot }),
-        text.prop_map(|code| TableReply::Refused { code }),
-    ];
+fn catalog_call() -> impl Strategy<Value = Frame> {
+    let call = || (number(), vec(any::<u8>(), 0..40));
+    let refusal = || (number(), ".{0,20}");
     prop_oneof![
-        (number(), what).prop_map(|(request, what)| Frame::TableRequest { request, what }),
-        (number(), reply).prop_map(|(request, reply)| Frame::TableReply { request, reply }),
+        call().prop_map(|(request, command)| Frame::TableRequest { request, command }),
+        call().prop_map(|(request, command)| Frame::MemberRequest { request, command }),
+        refusal().prop_map(|(request, code)| Frame::TableRefused { request, code }),
+        refusal().prop_map(|(request, code)| Frame::MemberRefused { request, code }),
     ]
 }
 
@@ -268,24 +244,6 @@ fn streamed_transfer() -> impl Strategy<Value = Frame> {
     ]
 }
 
-fn member_frame() -> impl Strategy<Value = Frame> {
-    let region = || replica().prop_map(|replica| replica.region);
-    let what = prop_oneof![
-        (region(), ".{0,20}").prop_map(|(region, address)| MemberAction::Add { region, address }),
-        region().prop_map(|region| MemberAction::Remove { region }),
-        region().prop_map(|region| MemberAction::RemoveLost { region }),
-    ];
-    let reply = prop_oneof![
-        dot().prop_map(|dot| MemberReply::Done { dot }),
-        option::of(dot()).prop_map(|dot| MemberReply::Unchanged { dot }),
-        ".{0,20}".prop_map(|code| MemberReply::Refused { code }),
-    ];
-    prop_oneof![
-        (number(), what).prop_map(|(request, what)| Frame::MemberRequest { request, what }),
-        (number(), reply).prop_map(|(request, reply)| Frame::MemberReply { request, reply }),
-    ]
-}
-
 pub(crate) fn frame() -> impl Strategy<Value = Frame> {
     let welcome = (replica(), any::<u8>(), vector(), vector(), position(), any::<bool>()).prop_map(
         |(replica, protocol, vector, horizon, dialer_position, knows_more_members)| {
@@ -320,8 +278,7 @@ pub(crate) fn frame() -> impl Strategy<Value = Frame> {
         any::<bool>().prop_map(|is_held| Frame::CollectionHold { is_held }),
         (0..300_u16).prop_map(|bytes| Frame::Padding { bytes }),
         acknowledge,
-        table_frame(),
-        member_frame(),
+        catalog_call(),
         forward(),
         forwarded(),
         exceptions().prop_map(|exceptions| {

@@ -4,11 +4,10 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_protocol::{
-    BatchFrame, Echo, Forward, Forwarded, Frame, Hello, MemberAction, MemberReply, Publication,
-    Purpose, RefusalCode, RegionPosition, TableAction, TableReply, TableRequest, Welcome, seal,
+    BatchFrame, Echo, Forward, Forwarded, Frame, Hello, Publication, Purpose, RefusalCode,
+    RegionPosition, Welcome, seal,
 };
 use tombolo_replication::idempotency::IdempotencyKeyHash;
-use tombolo_replication::leader::Condition;
 use tombolo_replication::reconciler::{
     Compare, Compared, Comparison, ItemCopy, Offer, Offered, Span,
 };
@@ -18,7 +17,7 @@ use tombolo_replication::state_transfer::{
 };
 use tombolo_replication::{Digest, Key, RunningHash, SealedChange, StreamPosition, TableId};
 
-use super::changes::{ap, eu, idempotent_request, put, stamp, us, vector};
+use super::changes::{ap, eu, put, stamp, us, vector};
 
 fn hello(vector: VersionVector, purpose: Purpose) -> Frame {
     Frame::Hello(Hello {
@@ -95,55 +94,15 @@ fn refusals() -> Vec<(&'static str, Frame)> {
     ]
 }
 
-fn tables() -> Vec<(&'static str, Frame)> {
-    let request = |request, what| Frame::TableRequest { request, what };
-    let reply = |request, reply| Frame::TableReply { request, reply };
-    let users = |action| TableRequest {
-        name: "users".to_owned(),
-        action,
-        condition: None,
-        idempotency: None,
-    };
-    let define = users(TableAction::Define {
-        data_type: "register".to_owned(),
-        resolver: "last_write_wins".to_owned(),
-        consistency: "session".to_owned(),
-    });
-    let alter = users(TableAction::Alter { consistency: Some("eventual".to_owned()) });
-    let version = [(us(), 7)].into_iter().collect();
-    let idempotent_drop = TableRequest {
-        condition: Some(Condition::version(version)),
-        idempotency: Some(idempotent_request()),
-        ..users(TableAction::Drop)
-    };
-    let exists = TableReply::Exists { dot: Dot::new(eu(), 128) };
-    let code = "table_exists".to_owned();
+fn catalog_calls() -> Vec<(&'static str, Frame)> {
+    let drop = Frame::TableRequest { request: 300, command: b"\x05users\x01\0\0".to_vec() };
+    let remove = Frame::MemberRequest { request: 300, command: b"\x01\x08ap-south".to_vec() };
+    let request = u64::MAX;
     vec![
-        ("frame-table-define", request(0, define)),
-        ("frame-table-drop", request(300, users(TableAction::Drop))),
-        ("frame-table-drop-named", request(302, idempotent_drop)),
-        ("frame-table-alter", request(301, alter)),
-        ("frame-table-done", reply(0, TableReply::Done { dot: Dot::new(us(), 7) })),
-        ("frame-table-exists", reply(1, exists)),
-        ("frame-table-refused", reply(u64::MAX, TableReply::Refused { code })),
-    ]
-}
-
-fn members() -> Vec<(&'static str, Frame)> {
-    let request = |request, what| Frame::MemberRequest { request, what };
-    let reply = |request, reply| Frame::MemberReply { request, reply };
-    let region = ap().region;
-    let address = "ap.example.com:7403".to_owned();
-    let unchanged = |dot| reply(301, MemberReply::Unchanged { dot });
-    let code = "no_such_member".to_owned();
-    vec![
-        ("frame-member-add", request(0, MemberAction::Add { region, address })),
-        ("frame-member-remove", request(300, MemberAction::Remove { region })),
-        ("frame-member-remove-lost", request(300, MemberAction::RemoveLost { region })),
-        ("frame-member-done", reply(0, MemberReply::Done { dot: Dot::new(us(), 7) })),
-        ("frame-member-as-is", unchanged(Some(Dot::new(eu(), 128)))),
-        ("frame-member-as-it-began", unchanged(None)),
-        ("frame-member-refused", reply(u64::MAX, MemberReply::Refused { code })),
+        ("frame-table-drop", drop),
+        ("frame-table-refused", Frame::TableRefused { request, code: "table_exists".into() }),
+        ("frame-member-remove", remove),
+        ("frame-member-refused", Frame::MemberRefused { request, code: "no_such_member".into() }),
     ]
 }
 
@@ -303,8 +262,7 @@ pub(crate) fn all() -> Vec<(&'static str, Frame)> {
     all.extend(super::agreement::frames());
     all.extend(super::protocol_5::frames());
     all.extend(refusals());
-    all.extend(tables());
-    all.extend(members());
+    all.extend(catalog_calls());
     all.extend(forwards());
     all.extend(comparisons());
     all.extend(state_transfer());
