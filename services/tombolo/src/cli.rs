@@ -20,7 +20,6 @@ mod spaces;
 mod strategy;
 mod suggestion;
 mod tables;
-mod time;
 mod tips;
 mod ttl;
 mod unshipped;

@@ -7,14 +7,8 @@
 use tombolo_causality::rfc3339;
 use tombolo_datatypes::JsonText;
 
-use crate::expiry::unix_ms;
 use crate::members::{object, quoted};
-
-/// The Gregorian calendar repeats after 400 years. Each date is computed as its match from the year 2000 on.
-const CYCLE_YEARS: i64 = 400;
-const CYCLE_MS: i64 = 146_097 * 86_400_000;
-const BASE_YEAR: i64 = 2000;
-const BASE_YEAR_MS: i64 = 946_684_800_000;
+use crate::time::{BASE_YEAR_MS, CYCLE_MS, TimeSyntax};
 
 const YEAR_0_MS: i64 = BASE_YEAR_MS - 5 * CYCLE_MS;
 const YEAR_10000_MS: i64 = BASE_YEAR_MS + 20 * CYCLE_MS;
@@ -24,22 +18,9 @@ const YEAR_10000_MS: i64 = BASE_YEAR_MS + 20 * CYCLE_MS;
 pub(super) struct Date(pub(super) i64);
 
 impl Date {
-    /// Parses a date of ISO 8601 with dashes. It may lack the time or the seconds, and without a zone it is UTC.
-    ///
-    /// Digits below a millisecond are dropped, as MongoDB does.
+    /// Parses a date of ISO 8601 with dashes. Digits below a millisecond are dropped, as MongoDB does.
     pub(super) fn parse(text: &str) -> Option<Self> {
-        let text = text.trim().to_ascii_uppercase().replace(',', ".");
-        let (day, time) = text.split_once(['T', ' ']).unwrap_or((&text, "00:00"));
-        let (year, month_and_day) = day.split_at_checked(day.len().checked_sub("-01-01".len())?)?;
-        let year: i64 = year.parse().ok().filter(|_| year.len() >= "0000".len())?;
-        let (clock, zone) = time.split_at(time.find(['Z', '+', '-']).unwrap_or(time.len()));
-        let clock = clock.trim_end();
-        let seconds = if clock.len() == "00:00".len() { ":00" } else { "" };
-        let matching_year = BASE_YEAR + year.rem_euclid(CYCLE_YEARS);
-        let matching = format!("{matching_year}{month_and_day}T{clock}{seconds}{}", offset(zone)?);
-        let cycles = i128::from(year.div_euclid(CYCLE_YEARS) - BASE_YEAR / CYCLE_YEARS);
-        let ms = i128::from(unix_ms(&matching)?) + cycles * i128::from(CYCLE_MS);
-        ms.try_into().ok().map(Self)
+        TimeSyntax::MongoDb.signed_ms(text).ok().map(Self)
     }
 
     /// Returns true if its year has four digits.
@@ -62,16 +43,6 @@ impl Date {
             }
         }
     }
-}
-
-/// Spells a zone such as `+0100` or `+01` as RFC 3339 does.
-fn offset(zone: &str) -> Option<String> {
-    Some(match zone.len() {
-        0 => "Z".to_owned(),
-        3 => format!("{zone}:00"),
-        5 => format!("{}:{}", zone.get(..3)?, zone.get(3..)?),
-        _ => zone.to_owned(),
-    })
 }
 
 #[cfg(test)]

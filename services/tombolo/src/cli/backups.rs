@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use tombolo_files::{TimeError, TimeSyntax};
 
 /// The arguments of `tombolo backup`.
 #[derive(Debug, Args)]
@@ -61,7 +62,7 @@ pub(crate) struct Restore {
     /// Restore the data as it was at this time, such as 2027-03-01T14:02:59Z, from the newest backup whose archive
     /// covers it. --from may be a folder of backups. Without --table, a cluster of several regions needs a new
     /// `cluster.id`.
-    #[arg(long, value_name = "TIME", value_parser = super::time::parse_ms, conflicts_with = "latest")]
+    #[arg(long, value_name = "TIME", value_parser = parse_time, conflicts_with = "latest")]
     pub(crate) until: Option<u64>,
     /// Also restore each other space of the region, from the space's own folder. In another cluster, each space
     /// begins in this region alone.
@@ -105,4 +106,8 @@ impl Restore {
     pub(crate) fn replays(&self) -> bool {
         self.until.is_some() || self.latest && self.table.is_none()
     }
+}
+
+fn parse_time(text: &str) -> Result<u64, TimeError> {
+    TimeSyntax::Argument.unix_ms(text)
 }
