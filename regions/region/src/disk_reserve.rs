@@ -9,16 +9,16 @@ use std::sync::Arc;
 
 use tokio::time::{Instant, sleep};
 use tombolo_actors::Actors;
+use tombolo_actors::host::DutyCycle;
 use tombolo_actors::host::reads::in_background;
 use tombolo_storage::disk::DiskCapacity;
-
-use crate::quotas::PAUSE_FACTOR;
 
 const RESERVE_BYTES_DEFAULT: u64 = 512 << 20;
 /// The default takes at most this fraction of the disk.
 const DEFAULT_DIVISOR: u64 = 4;
 /// This fraction of the reserve must be outside the state file, because the journal cannot use its free pages.
 const JOURNAL_DIVISOR: u64 = 4;
+const COUNT_DUTY_CYCLE: DutyCycle = DutyCycle::one_in(10);
 /// The shortest pause between two counts.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
 /// The longest wait for the layers to be stored, before a count.
@@ -99,7 +99,7 @@ impl DiskReserve {
             Ok(bytes) => self.free_page_bytes.store(bytes, Relaxed),
             Err(error) => tracing::warn!(%error, "cannot count the free pages of the state file"),
         }
-        sleep(PAUSE_MIN.max(PAUSE_FACTOR * began.elapsed())).await;
+        sleep(PAUSE_MIN.max(COUNT_DUTY_CYCLE.pause_after(began.elapsed()))).await;
         self.is_counting.store(false, Relaxed);
     }
 }

@@ -12,6 +12,7 @@ use lru::LruCache;
 use parking_lot::Mutex;
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::{Instant, sleep_until, timeout_at};
+use tombolo_actors::host::DutyCycle;
 use tombolo_actors::host::permits::{FairPermits, run_blocking};
 use tombolo_actors::{Actors, RequestError, SubmitError};
 use tombolo_replication::Key;
@@ -22,8 +23,7 @@ use tombolo_storage::{KeyRange, StorageError, View};
 
 /// The most prefixes whose use is remembered. The one that was idle for longest is scanned again.
 const PREFIXES_MAX: NonZeroUsize = NonZeroUsize::new(20_000).unwrap();
-/// The pause after a scan, as a multiple of its duration.
-pub(crate) const PAUSE_FACTOR: u32 = 9;
+const SCAN_DUTY_CYCLE: DutyCycle = DutyCycle::one_in(10);
 /// The longest wait for scans of prefixes that have a sum.
 const RESCAN_WAIT_MAX: Duration = Duration::from_secs(1);
 /// The longest wait for first scans.
@@ -160,7 +160,7 @@ impl CachedPrefix {
         let scan = move || {
             let reading = Instant::now();
             this.used.finish_scan(start, this.sum(&view, now_ms)?);
-            let next_allowed = Instant::now() + PAUSE_FACTOR * reading.elapsed();
+            let next_allowed = Instant::now() + SCAN_DUTY_CYCLE.pause_after(reading.elapsed());
             *this.last_scan.lock() = Some(ScanTimes { began, next_allowed });
             Ok::<_, StorageError>(())
         };

@@ -18,6 +18,7 @@ use tombolo_api::mount::Resource;
 use tombolo_datatypes::ItemState;
 use tombolo_datatypes::redis::Draft;
 use tombolo_keyspace::Awaited;
+use tombolo_region::host::DutyCycle;
 use tombolo_region::memory::{Pool, PoolLimit, PoolPermit, PoolRefusal, UserId};
 use tombolo_region::{CheckedView, Found, GrantedKey, RequestError, SubmitError, host};
 
@@ -26,8 +27,9 @@ use crate::ServerState;
 /// The most keys that blocked clients wait for. A key counts once for each client.
 pub(crate) const BLOCKED_KEYS_MAX: usize = 100_000;
 
-/// With more keys than this, the task rests four times as long as it has worked.
+/// With more keys than this, the task keeps to its duty cycle.
 const UNPACED_KEYS: usize = 64;
+const DUTY_CYCLE: DutyCycle = DutyCycle::one_in(5);
 
 /// The pause before an expired key wakes its clients again. A home with a slower clock may have sent them back.
 const EXPIRED_PAUSE_MS: u64 = 100;
@@ -126,7 +128,7 @@ impl ServerState {
                 NextLook::At(self.region.expiry_ms() + CLOCK_CHECK_MS)
             });
             if count > UNPACED_KEYS {
-                sleep(4 * began.elapsed()).await;
+                sleep(DUTY_CYCLE.pause_after(began.elapsed())).await;
             }
             tokio::select! {
                 () = self.blocked.changed.notified() => {}

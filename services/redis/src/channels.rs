@@ -18,6 +18,7 @@ use tombolo_api::mount::Resource;
 use tombolo_causality::VersionVector;
 use tombolo_keyspace::matches;
 use tombolo_redis_executor::channel::{ChannelKind, ChannelMessage, Subscribers, check_grant};
+use tombolo_region::host::DutyCycle;
 use tombolo_region::memory::PoolLimit;
 use tombolo_replication::access::{Principal, Scope};
 use tombolo_resp::{Bytes, Reply};
@@ -32,8 +33,9 @@ use crate::error::share_refusal;
 /// The size of all distinct patterns. Every message is compared with them.
 const CHANNEL_PATTERNS_BYTES_MAX: usize = 16 << 10;
 
-/// With more waiting messages than this, their task rests four times as long as it has worked.
+/// With more waiting messages than this, their task keeps to its duty cycle.
 const UNPACED_MESSAGES: usize = 64;
+const DUTY_CYCLE: DutyCycle = DutyCycle::one_in(5);
 
 /// The way in which a subscription names channels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -277,7 +279,7 @@ impl ServerState {
                 continue;
             };
             if count > UNPACED_MESSAGES {
-                sleep(4 * began.elapsed()).await;
+                sleep(DUTY_CYCLE.pause_after(began.elapsed())).await;
             }
             if let Ok(Err(_stopped)) =
                 timeout_at(deadline, self.region.await_changes(&visible)).await

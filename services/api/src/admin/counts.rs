@@ -13,6 +13,7 @@ use actix_web::http::StatusCode;
 use tokio::time::timeout;
 use tombolo_bodies::tables::{CountsBody, TableCountBody};
 use tombolo_region::Region;
+use tombolo_region::host::DutyCycle;
 use tombolo_replication::access::{Grants, Scope};
 
 use self::counter::TableCounter;
@@ -22,10 +23,8 @@ use crate::request::context::ApiContext;
 /// The time that a request waits for a new count. Small tables are counted within it.
 const GRACE: Duration = Duration::from_millis(20);
 
-/// Counting items takes at most 1/N of one core.
-const ITEMS_DUTY_DIVISOR: u32 = 10;
-/// The same for conflicts.
-const CONFLICTS_DUTY_DIVISOR: u32 = 4;
+const ITEMS_DUTY_CYCLE: DutyCycle = DutyCycle::one_in(10);
+const CONFLICTS_DUTY_CYCLE: DutyCycle = DutyCycle::one_in(4);
 
 #[derive(Debug)]
 pub(crate) struct CountCache {
@@ -36,8 +35,8 @@ pub(crate) struct CountCache {
 impl CountCache {
     pub(crate) fn new() -> Self {
         Self {
-            items: TableCounter::new(slice::items, ITEMS_DUTY_DIVISOR),
-            conflicts: TableCounter::new(slice::open_conflicts, CONFLICTS_DUTY_DIVISOR),
+            items: TableCounter::new(slice::items, ITEMS_DUTY_CYCLE),
+            conflicts: TableCounter::new(slice::open_conflicts, CONFLICTS_DUTY_CYCLE),
         }
     }
 

@@ -9,18 +9,21 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
 use tombolo_region::Region;
-use tombolo_region::host::blocking;
+use tombolo_region::host::{DutyCycle, blocking};
 use tombolo_replication::{TableDefinition, TableId};
 use tombolo_storage::View;
 
 use super::slice::{CountSlice, CountedSlice, RowCount};
 use crate::problem::Problem;
 
+/// Even within a pass, requests keep half of the core.
+const SLICE_DUTY_CYCLE: DutyCycle = DutyCycle::one_in(2);
+
 /// A background count and its latest result.
 #[derive(Debug)]
 pub(super) struct TableCounter {
     count_slice: CountSlice,
-    duty_divisor: u32,
+    duty_cycle: DutyCycle,
     demand: Notify,
     latest: watch::Sender<Option<Arc<CountingPass>>>,
 }
@@ -49,9 +52,8 @@ impl CountingPass {
 }
 
 impl TableCounter {
-    /// A counter that works for at most one part in `duty_divisor` of the time.
-    pub(super) fn new(count_slice: CountSlice, duty_divisor: u32) -> Self {
-        Self { count_slice, duty_divisor, demand: Notify::new(), latest: watch::Sender::new(None) }
+    pub(super) fn new(count_slice: CountSlice, duty_cycle: DutyCycle) -> Self {
+        Self { count_slice, duty_cycle, demand: Notify::new(), latest: watch::Sender::new(None) }
     }
 
     pub(super) fn latest(&self) -> Option<Arc<CountingPass>> {
@@ -81,7 +83,7 @@ impl TableCounter {
             let mut busy = Duration::ZERO;
             let count = self.count_tables(region, &mut busy).await;
             self.latest.send_replace(Some(Arc::new(count)));
-            sleep((busy * self.duty_divisor).saturating_sub(began.elapsed())).await;
+            sleep(self.duty_cycle.period(busy).saturating_sub(began.elapsed())).await;
         }
     }
 
@@ -138,8 +140,7 @@ impl TableCounter {
                 return Ok((total, earliest_ms));
             }
             after = resume_after;
-            // Even within a pass, requests keep half of the core.
-            sleep(took).await;
+            sleep(SLICE_DUTY_CYCLE.pause_after(took)).await;
         }
     }
 }

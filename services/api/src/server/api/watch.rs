@@ -12,7 +12,7 @@ use tokio::runtime::Handle;
 use tokio::task::LocalSet;
 use tokio::time::sleep;
 use tombolo_console::{AdminCall, AdminReply, Backend, Console};
-use tombolo_region::host::blocking;
+use tombolo_region::host::{DutyCycle, blocking};
 use tombolo_region::{ForwardReply, ForwardRequest, LinkState};
 
 use super::Api;
@@ -20,8 +20,8 @@ use crate::admin::events::alarms::{AlarmRecorder, is_of_process};
 use crate::request::Source;
 
 const INTERVAL: Duration = Duration::from_secs(1);
-/// With many tables the interval grows, so that the alarms take about 1/N of one core.
-const DUTY_DIVISOR: u32 = 50;
+/// With many tables the interval grows, so that the alarms take about 2 % of one core.
+const ALARMS_DUTY_CYCLE: DutyCycle = DutyCycle::one_in(51);
 /// Beyond this many, the spaces of a process share the time for their alarms.
 const SPACES_AT_FULL_RATE: usize = 4;
 const PEER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -55,7 +55,7 @@ impl Api {
         let mut recorder = AlarmRecorder::default();
         let mut took = Duration::ZERO;
         loop {
-            sleep(INTERVAL.max(took * DUTY_DIVISOR) * self.alarm_slowdown()).await;
+            sleep(INTERVAL.max(ALARMS_DUTY_CYCLE.pause_after(took)) * self.alarm_slowdown()).await;
             let name = self.cx().region.name();
             let reports = Arc::new(OwnReports(self.clone()));
             let began = Instant::now();
