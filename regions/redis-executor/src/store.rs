@@ -227,10 +227,7 @@ impl KeyStore for AttemptStore<'_, '_> {
         let granted = view.granted_prefixes(name).map_err(abort)?.within(prefix);
         let Some(prefix) = granted.common_start() else { return Ok(()) };
         let Some(table) = self.viewed_table else { return Ok(()) };
-        let mut range = KeyRange::all().with_prefix(prefix);
-        if let Some(after) = after {
-            range = range.after(after.clone());
-        }
+        let range = KeyRange::all().with_prefix(prefix).after(after.cloned());
         // Without a home, a key that appears meanwhile counts as concurrent, like one from another region. Otherwise a
         // script that clears a busy cache would never succeed.
         let has_home = table.shape.strategy.home().is_some();

@@ -2,6 +2,7 @@
 //! a scan. So the write first gets the use of its prefixes here, and has them scanned if that is due.
 //!
 //! A prefix is scanned at most a tenth of the time. A write waits briefly for that, and then goes by the last sum.
+//! Unlike the count of `/v1/counts`, a scan reads one view without a pause, because later writes are added to its sum.
 
 use core::num::NonZeroUsize;
 use core::time::Duration;

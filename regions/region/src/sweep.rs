@@ -30,7 +30,7 @@ impl TableSweep {
             self.tables = tables.map(|table| (table.id, None)).collect();
         }
         let Some((table, after)) = self.tables.pop() else { return Ok(Vec::new()) };
-        let range = after.into_iter().fold(KeyRange::all(), KeyRange::after);
+        let range = KeyRange::all().after(after);
         let page = view.find_all(&table, &range)?.take(PAGE_ITEMS);
         let page = page.map(|entry| entry.map(|(key, _)| ItemKey { table, key }));
         let page = page.collect::<Result<Vec<_>, _>>()?;

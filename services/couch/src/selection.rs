@@ -272,7 +272,7 @@ impl DocumentSource for SelectionSlice<'_> {
             let ids = ids.range::<Key, _>((after.map_or(Unbounded, Excluded), Unbounded));
             return ids.filter_map(|key| self.get(key).transpose()).take(count).collect();
         }
-        let range = after.map_or_else(KeyRange::all, |key| KeyRange::all().after(key.clone()));
+        let range = KeyRange::all().after(after.cloned());
         self.documents(range)?.take(count).map(|row| row.map(|(head, _)| head)).collect()
     }
 

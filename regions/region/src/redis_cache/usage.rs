@@ -1,6 +1,7 @@
 //! `INFO` and eviction need the size of each Redis table at any time. The leader updates it with each view.
 //!
 //! It does so under the lock that readers take, so the sizes always belong to the published view.
+//! The scans of `/v1/counts` and of quotas would come too late for eviction, and `/couch`'s tallies know no bytes.
 
 mod recent_reads;
 mod table;

@@ -50,10 +50,10 @@ impl KeyRange {
         Self { to: Some(to.into()), ..self }
     }
 
-    /// Keeps the keys that the scan visits after `key`.
+    /// Keeps the keys that the scan visits after `key`. The first page of a scan passes `None`.
     #[must_use]
-    pub fn after(self, key: Key) -> Self {
-        Self { after: Some(key), ..self }
+    pub fn after(self, key: impl Into<Option<Key>>) -> Self {
+        Self { after: key.into(), ..self }
     }
 
     /// Keeps the keys that the scan visits after all that start with `prefix`.

@@ -2,6 +2,8 @@
 //!
 //! Writes maintain no counters. A request that finds the cache stale starts a count in the background.
 //! Conflicts are counted apart from items, so a large table does not delay them.
+//!
+//! Quotas, Redis and `/couch` keep their own counts, because this one may be stale and knows no key prefixes.
 
 mod counter;
 mod slice;

@@ -2,7 +2,7 @@
 //!
 //! So a *tally* counts the documents of one table that a caller may read. It follows the feed like a client, and keeps
 //! a hash of each id, so only its first count reads the whole table. A stored counter would cost each write, and could
-//! not serve every key prefix.
+//! not serve every key prefix. So the counts of whole tables, which `/v1/counts` and Redis keep, cannot replace it.
 //!
 //! The cache cannot hold every user's tally. An evicted one is counted again from that user's documents alone.
 

@@ -165,7 +165,7 @@ impl TableUsage {
     pub(crate) fn begin_page(&mut self) -> Option<KeyRange> {
         let count = self.count.as_mut()?;
         count.missed = Some(Vec::new());
-        Some(count.after.clone().into_iter().fold(KeyRange::all(), KeyRange::after))
+        Some(KeyRange::all().after(count.after.clone()))
     }
 
     /// Adds a page that ends at `last`, or else with the table.

@@ -49,7 +49,7 @@ pub(super) fn items(
     after: Option<Key>,
     expiry_ms: u64,
 ) -> Result<CountedSlice, StorageError> {
-    let range = after.map_or_else(KeyRange::all, |key| KeyRange::all().after(key));
+    let range = KeyRange::all().after(after);
     let resolver = table.shape.resolver.resolver();
     sum(view.find_all(&table.id, &range)?.map(|row| {
         let (key, found) = row?;
