@@ -8,6 +8,9 @@
 //! A note ends when no attempt can have been applied, when the key's life ends, or at [`Deciders::NOTES_MAX`].
 //! A full list refuses no write, because it may stay full: an outsider never sees a record arrive, and while one member
 //! is down no record is known to be everywhere. Each peer has its own list, so the notes of an absent peer stay.
+//!
+//! Notes serve REST, and they alone keep two regions from each deciding a client's retry, also after a restart.
+//! Forwarded Redis commands use a [`Sending`](super::Sending), which refuses an attempt that arrives after a later one.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -8,6 +8,9 @@
 //! The home keeps the latest sending in memory. Recording it in an empty change would cost a new format and a write.
 //!
 //! A first sending reads no ledger, because its key is random and new. Only its record has a cost.
+//!
+//! Sendings serve Redis, and they alone refuse such a late attempt. REST uses [`Deciders`](super::deciders::Deciders),
+//! which keep two regions from each deciding a retry. A sending needs no such note, because only the home decides it.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
