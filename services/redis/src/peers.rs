@@ -32,7 +32,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// The time between two looks at the links and at this region's readiness.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The time between those looks while no client has asked any region's sentinel for a master.
+/// The time that replaces `CHECK_INTERVAL` while no client has asked any region's sentinel for a master.
 const IDLE_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The time in which changes gather after a report. It leaves most of the link's share to messages.

@@ -75,7 +75,7 @@ pub enum RaftCommand {
 /// A log entry. Its position implies its index.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RaftEntry {
-    /// The term in which it was appended.
+    /// The term in which the entry was appended.
     pub term: u64,
     /// The command to apply.
     pub command: RaftCommand,

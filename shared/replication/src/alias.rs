@@ -58,7 +58,7 @@ impl<'a> Alias<'a> {
     }
 }
 
-/// `name` must be ASCII, as valid names and patterns are.
+/// Returns `name`, or its start and its hash if it is long. It must be ASCII, as valid names and patterns are.
 fn stem_of(name: &str) -> Cow<'_, str> {
     if name.len() < STEM_BYTES {
         return name.into();

@@ -18,7 +18,7 @@ pub struct LogWriter {
 #[derive(Debug)]
 struct StatedBase {
     base: BaseVector,
-    /// The frame that states it.
+    /// The position of the frame that states `base`.
     position: JournalPosition,
     /// The number of the region's streams at that time.
     streams: usize,

@@ -48,7 +48,7 @@ pub struct StoredNote {
 pub struct Attempt {
     keys: PerItem<IdempotencyKeyHash>,
     life_ms: u64,
-    /// True while it keeps other attempts from being passed on.
+    /// True while this attempt keeps other attempts from being passed on.
     is_deciding: bool,
 }
 
@@ -71,16 +71,17 @@ pub struct Deciders {
 #[derive(Debug, Default)]
 struct Running {
     attempts: u32,
-    /// Those of them that this region decides.
+    /// The number of running attempts that this region decides.
     deciding: u32,
-    /// True if two of those have overlapped. One may then have written after the other has searched the ledger.
+    /// True if two attempts that this region decides have overlapped. One may then have written after the other has
+    /// searched the ledger.
     has_overlap: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Note {
     peer: RegionId,
-    /// It grows with each note.
+    /// The note's serial number. A later note has a higher one.
     number: u64,
     until_ms: u64,
     /// The attempts that the peer may have applied, or may still apply.

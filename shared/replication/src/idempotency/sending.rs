@@ -47,7 +47,7 @@ pub struct RecordedReplies {
 #[derive(Debug, Default)]
 pub struct LatestSendings {
     numbers: BTreeMap<IdempotencyKeyHash, u32>,
-    /// The same keys, the oldest first.
+    /// The keys of `numbers`, the oldest first.
     order: VecDeque<IdempotencyKeyHash>,
 }
 

@@ -26,7 +26,7 @@ use crate::overlay::{JoinRecord, Recording};
 /// A join that changes more leaves is journaled whole.
 const DIFF_LEAVES: usize = 4_096;
 
-/// The other thread takes updates this often. Each round is shorter, and the leader does the last.
+/// The number of rounds in which the joining thread takes updates. Each is shorter, and the leader does the last.
 const CATCH_UP_ROUNDS: usize = 16;
 
 /// A join that the importer has left to its caller, with all that it needs from the leader.

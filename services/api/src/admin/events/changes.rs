@@ -68,7 +68,7 @@ impl ClusterSample {
         }
     }
 
-    /// Lag is left to the alarms, which ignore a short one.
+    /// Returns an event for each link whose state has changed. Lag is left to the alarms, which ignore a short lag.
     fn link_events(&self, before: &Self) -> impl Iterator<Item = ClusterEvent> {
         use LinkState::{Down, Lagging, NeedsSnapshot, Paused, Up};
         self.links.iter().filter_map(|(peer, (state, reason))| {

@@ -11,7 +11,7 @@ const INVALID: &str = "ERR Invalid stream ID specified as stream command argumen
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum NewId {
     Generated,
-    /// The next id of this millisecond.
+    /// The next id within the given millisecond, as `MS-*` asks.
     Within(u64),
     Exact(StreamId),
 }

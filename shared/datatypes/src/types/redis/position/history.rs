@@ -6,7 +6,7 @@
 
 use super::{DIGIT_BITS, digits, read_number};
 
-/// The digits of the depth, and those of the hits.
+/// The number of digits that the depth takes. The count of hits takes as many.
 const COUNT_WIDTH: usize = 6;
 /// The digits of a run's length.
 const RUN_WIDTH: usize = 2;
