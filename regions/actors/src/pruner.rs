@@ -205,10 +205,9 @@ fn tables_to_prune(actors: &Actors) -> BTreeMap<TableId, Arc<TableDefinition>> {
     if actors.health().is_catching_up() || !actors.cluster().is_member() {
         return BTreeMap::new();
     }
-    let outdated = actors.tables.catalog_order.lacking(Pruning::FIRST_PROTOCOL);
     let members = actors.cluster().members();
     let mut regions = members.members().iter().map(|member| member.region);
-    let first = regions.find(|region| !outdated.contains(region) && may_prune(actors, *region));
+    let first = regions.find(|region| may_prune(actors, *region));
     let is_ours = |table: &TableDefinition| match table.shape.strategy.home() {
         Some(_) => actors.cluster().homes().serves(table),
         None => first == Some(actors.name()),

@@ -17,9 +17,6 @@ use crate::executor::Executor;
 /// The most cursors that `SCAN` continues.
 const REDIS_CURSORS_MAX: usize = 16_384;
 
-/// The first protocol whose regions understand a cursor that stands for an element.
-const ELEMENT_CURSORS_PROTOCOL_MIN: u8 = 5;
-
 /// The last key of each page.
 #[derive(Debug)]
 pub(crate) struct Cursors(Mutex<LruCache<u64, Key>>);
@@ -58,10 +55,6 @@ impl Default for CursorNames {
 }
 
 impl ElementCursors for Executor {
-    fn are_understood(&self) -> bool {
-        self.region.view().catalog().gate().allows(ELEMENT_CURSORS_PROTOCOL_MIN)
-    }
-
     fn save(&self, cursor: u64, name: Bytes) {
         // Long names are not stored, which bounds this cache. A scan has to search for such an element instead.
         if name.len() <= Key::BYTES_MAX {

@@ -353,7 +353,6 @@ impl<'a> Client<'a> {
             guarantees,
             typed,
             http,
-            protocol_min: None,
             attempt: None,
         })
     }

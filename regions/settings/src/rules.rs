@@ -31,7 +31,7 @@ impl Settings {
             room_bytes: usize::MAX,
             memory_bytes_max: self.overlay.collections_bytes_max,
             redis_bytes_max,
-            removal_bytes_max: Some(items.removal_bytes_max),
+            removal_bytes_max: items.removal_bytes_max,
             siblings_max: items.siblings_max,
             conflicts_max: items.conflicts_max,
             conflict_bytes_max: items.conflict_bytes_max,

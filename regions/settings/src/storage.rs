@@ -80,8 +80,7 @@ section! {
         /// The time for which a retry gets the original answer.
         "idempotency_ttl_s" idempotency_ttl: Duration [Seconds] = Duration::from_hours(24),
             range(1, 366 * 86_400);
-        /// The room for the values in recorded answers: those of more than 256 bytes may fill half of it. During
-        /// an upgrade it can bound all records, at about 400 bytes each, and new keys beyond it then get 429.
+        /// The room for the values in recorded answers: those of more than 256 bytes may fill half of it.
         "idempotency_bytes_max" idempotency_bytes_max: usize [Bytes] = 256 << 20,
             range(1 << 10, 16 << 30);
     }

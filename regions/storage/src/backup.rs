@@ -178,13 +178,13 @@ fn copy_items(
             rows.push((key, item, has_tombstones));
             if bytes >= CHUNK_BYTES {
                 check_cancelled()?;
-                state.add_rows(&rows, view.catalog().gate())?;
+                state.add_rows(&rows)?;
                 rows.clear();
                 bytes = 0;
             }
         }
     }
-    state.add_rows(&rows, view.catalog().gate())?;
+    state.add_rows(&rows)?;
     Ok(committed)
 }
 

@@ -30,4 +30,4 @@ pub use engine::Yrs;
 pub use outline::{Difference, Outline, merge};
 pub use placeholders::with_placeholders;
 pub use tombolo_resolvers::DeletedContent;
-pub use validate::{ALL_CONTENT_PROTOCOL_MIN, InvalidUpdate, is_read_by_older_regions, validate};
+pub use validate::{InvalidUpdate, validate};

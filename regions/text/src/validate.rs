@@ -13,9 +13,6 @@ use serde::de::IgnoredAny;
 
 use crate::update_reader::UpdateReader;
 
-/// The first protocol whose regions read all content that Yjs reads.
-pub const ALL_CONTENT_PROTOCOL_MIN: u8 = 5;
-
 /// The deepest nesting of shared types, and of the arrays and objects in a value.
 pub(crate) const YJS_NESTING_MAX: u8 = 100;
 
@@ -69,22 +66,11 @@ pub(crate) enum ContentRules {
     Extent,
     /// All, as for content that is stored.
     Stored,
-    /// The stricter ones of protocol 4, whose regions decode all content with yrs.
-    Protocol4,
 }
 
 /// Checks an update's syntax, in time that is linear in its size.
 pub fn validate(update: &[u8]) -> Result<(), InvalidUpdate> {
-    check(update, ContentRules::Stored)
-}
-
-/// Returns true if a region before [`ALL_CONTENT_PROTOCOL_MIN`] reads the update of a [`Difference`](crate::Difference).
-pub fn is_read_by_older_regions(update: &[u8]) -> bool {
-    check(update, ContentRules::Protocol4).is_ok()
-}
-
-fn check(update: &[u8], rules: ContentRules) -> Result<(), InvalidUpdate> {
-    UpdateReader::new(update, rules)?.finish(|_, _| {})
+    UpdateReader::new(update, ContentRules::Stored)?.finish(|_, _| {})
 }
 
 /// Checks the range of a clock. yrs subtracts clocks as `i32`.
@@ -107,7 +93,6 @@ pub(crate) fn require(holds: bool, error: InvalidUpdate) -> Result<(), InvalidUp
 pub(crate) fn check_json(text: &str, rules: ContentRules) -> Result<(), InvalidUpdate> {
     match rules {
         ContentRules::Extent => Ok(()),
-        ContentRules::Protocol4 => require(yrs::Any::from_json(text).is_ok(), InvalidUpdate::Json),
         ContentRules::Stored => {
             check_depth(text)?;
             require(serde_json::from_str::<IgnoredAny>(text).is_ok(), InvalidUpdate::Json)

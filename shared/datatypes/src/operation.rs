@@ -85,9 +85,8 @@ pub struct ItemLimits {
     pub memory_bytes_max: usize,
     /// The largest Redis collection.
     pub redis_bytes_max: usize,
-    /// The size beyond which a removal from a Redis key becomes a [clearing](crate::redis::Clearing), or `None` if a
-    /// member could not read one.
-    pub removal_bytes_max: Option<usize>,
+    /// The size beyond which a removal from a Redis key becomes a [clearing](crate::redis::Clearing).
+    pub removal_bytes_max: usize,
     /// The most siblings.
     pub siblings_max: usize,
     /// The most lost writes per item. The next write drops the oldest excess, settled ones before open ones.
@@ -109,14 +108,8 @@ impl ItemLimits {
     /// The default of [`Self::removal_bytes_max`]. It lists about 700 elements of a list.
     pub const REMOVAL_BYTES_DEFAULT: usize = 32 << 10;
 
-    /// The first protocol that reads a [clearing](crate::redis::Clearing).
-    pub const CLEARING_PROTOCOL_MIN: u8 = 5;
-
     /// The first protocol in which a Redis string, element or bitmap exceeds [`Self::value_bytes_max`].
     pub const LONG_STRINGS_PROTOCOL_MIN: u8 = 6;
-
-    /// The first protocol that carries large items between regions.
-    pub const LARGE_ITEMS_PROTOCOL_MIN: u8 = 4;
 
     /// Refuses a delta that has reached `bytes`, if it cannot fit its change.
     pub(crate) fn check_delta(&self, bytes: usize) -> Result<(), OperationError> {
@@ -124,21 +117,14 @@ impl ItemLimits {
         if bytes > bytes_max { Err(OperationError::TooLarge { bytes_max }) } else { Ok(()) }
     }
 
-    /// Returns the limits under which removals from Redis keys take the least room, if every member reads clearings.
+    /// Returns the limits under which removals from Redis keys take the least room.
     ///
     /// A key with increments still lists its removals, up to a quarter of the usual size. Two such lists and a copy
     /// then fit one change. The leader tries full lists first, because an export of unshipped writes can show their
     /// elements.
-    pub fn with_short_removals(self) -> Option<Self> {
-        let item_bytes_max = self.item_bytes_max / 4;
-        self.removal_bytes_max.map(|_| Self { removal_bytes_max: Some(0), item_bytes_max, ..self })
-    }
-
-    /// Returns the limits for a cluster with older members, where an item is no larger than a value.
     #[must_use]
-    pub fn without_large_items(self) -> Self {
-        let change_bytes_max = Self::CHANGE_VALUES_MAX * self.value_bytes_max;
-        Self { item_bytes_max: self.value_bytes_max, change_bytes_max, ..self }
+    pub fn with_short_removals(self) -> Self {
+        Self { removal_bytes_max: 0, item_bytes_max: self.item_bytes_max / 4, ..self }
     }
 }
 
@@ -151,7 +137,7 @@ impl Default for ItemLimits {
             room_bytes: usize::MAX,
             memory_bytes_max: usize::MAX,
             redis_bytes_max: Self::REDIS_BYTES_DEFAULT,
-            removal_bytes_max: Some(Self::REMOVAL_BYTES_DEFAULT),
+            removal_bytes_max: Self::REMOVAL_BYTES_DEFAULT,
             siblings_max: 100,
             conflicts_max: 100,
             conflict_bytes_max: 4 << 20,
@@ -255,12 +241,6 @@ pub enum OperationError {
     )]
     CollectionTooLarge {
         /// The limit.
-        bytes_max: usize,
-    },
-    /// A Redis collection would grow so large that an older member could not delete it.
-    #[error("the collection would exceed {bytes_max} bytes; upgrade every region first")]
-    GrowthNeedsUpgrade {
-        /// The limit until then.
         bytes_max: usize,
     },
     /// A part of the item would exceed its size limit.

@@ -118,9 +118,6 @@ impl Rivals {
 
 /// The names at which scans of large collections go on. It may forget any.
 pub trait ElementCursors {
-    /// True if every region understands such a cursor. An older one would end the scan early.
-    fn are_understood(&self) -> bool;
-
     /// Remembers the name of a cursor.
     fn save(&self, cursor: u64, name: Bytes);
 

@@ -49,7 +49,7 @@ fn release(protocol: u8) -> String {
 
 impl Protocols {
     /// The protocols of this release: its own, and those of the two releases before it.
-    pub const SUPPORTED: Self = Self { min: Gate::NEWEST - 2, max: Gate::NEWEST };
+    pub const SUPPORTED: Self = Self { min: Gate::OLDEST, max: Gate::NEWEST };
 
     /// The protocols that a hello offers. A listener that is too old then names its protocol in a welcome, and the
     /// dialer refuses that. The listener's own refusal would not tell its release.
@@ -224,10 +224,10 @@ mod tests {
     #[test]
     fn a_region_must_read_what_the_gate_allows() {
         let mut catalog = Catalog::default();
-        catalog.upgrade(5);
+        catalog.upgrade(6);
         let require = |protocol| Protocols::require(region("b"), protocol, catalog.gate());
-        assert_eq!(require(5), Ok(()));
-        let (code, detail) = require(4).unwrap_err();
+        assert_eq!(require(6), Ok(()));
+        let (code, detail) = require(5).unwrap_err();
         assert!(code == RefusalCode::Protocol && detail.ends_with("upgrade b"), "{detail}");
     }
 

@@ -48,9 +48,6 @@ struct HeadV5 {
 }
 
 impl StoredHead {
-    /// The first protocol whose releases read heads and pages. Earlier ones refuse a state that has recorded it.
-    pub const PROTOCOL_MIN: u8 = 5;
-
     /// Encodes the head as a row.
     pub fn encode(&self) -> Result<Vec<u8>, EncodeError> {
         let mut replicas = ReplicaTable::default();

@@ -3,7 +3,7 @@
 //! Version 2 adds the joining regions.
 
 use tombolo_causality::RegionId;
-use tombolo_replication::{Gate, Member, MemberAddress, Membership, Removed};
+use tombolo_replication::{Member, MemberAddress, Membership, Removed};
 
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::require;
@@ -19,7 +19,8 @@ pub(crate) type MembersV1 =
 pub(crate) type MembersV2 = (MembersV1, u64, usize);
 
 pub(crate) fn fits_version_1(list: &Membership) -> bool {
-    list.protocol_min() == Gate::UNRECORDED
+    let (_, revision) = list.version();
+    revision == 0 && list.joining().is_empty()
 }
 
 pub(crate) fn encode_members_v2(

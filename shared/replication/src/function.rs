@@ -38,8 +38,6 @@ pub struct Function {
 impl Function {
     /// The longest source. It fits an agreed change.
     pub const SOURCE_BYTES_MAX: usize = 32 << 10;
-    /// The first protocol that reads functions.
-    pub const PROTOCOL_MIN: u8 = 4;
 }
 
 impl FunctionName {

@@ -17,7 +17,7 @@ use tombolo_datatypes::{JsonText, RegisterState};
 use tombolo_resolvers::{Siblings, VisibleItem, VisibleValue, WriteId};
 
 pub use self::identity::RequestIdentity;
-pub use self::ledger::{LedgerLimits, LedgerLookup, LedgerUse, keys_are_on_disk};
+pub use self::ledger::{LedgerLimits, LedgerLookup, LedgerUse};
 pub use self::sending::{LatestSendings, RecordedReplies, Sending};
 pub use self::sub_batch::BatchPlace;
 use crate::request::{Failure, Item, ItemValue, Returns, WrittenItem};
@@ -66,10 +66,7 @@ pub struct IdempotencyRecord {
     pub place: Option<BatchPlace>,
 }
 
-impl IdempotencyRecord {
-    /// The first protocol that reads a record with a life of its own.
-    pub const LIFE_PROTOCOL_MIN: u8 = 5;
-}
+impl IdempotencyRecord {}
 
 /// The data needed to repeat a response.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]

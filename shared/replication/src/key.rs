@@ -166,15 +166,10 @@ mod tests {
     }
 
     #[test]
-    fn only_a_redis_key_may_be_longer_and_needs_protocol_5() {
-        let protocol = |bytes, data_type| {
-            Key::for_type(&"k".repeat(bytes), data_type).ok().map(|key| key.protocol_min())
-        };
-        assert_eq!(protocol(512, DataType::Redis), Some(crate::Gate::UNRECORDED));
-        assert_eq!(protocol(513, DataType::Redis), Some(5));
-        assert_eq!(protocol(2_048, DataType::Redis), Some(5));
-        assert_eq!(protocol(2_049, DataType::Redis), None);
-        assert_eq!(protocol(513, DataType::Register), None);
+    fn only_a_redis_key_may_be_longer() {
+        let is_valid = |bytes, data_type| Key::for_type(&"k".repeat(bytes), data_type).is_ok();
+        assert!(is_valid(513, DataType::Redis) && is_valid(2_048, DataType::Redis));
+        assert!(!is_valid(2_049, DataType::Redis) && !is_valid(513, DataType::Register));
     }
 
     #[test]

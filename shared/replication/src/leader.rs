@@ -104,11 +104,6 @@ impl Leader {
         Self { limits, ..self }
     }
 
-    /// Returns the limits in force.
-    fn item_limits(&self) -> ItemLimits {
-        self.catalog().gate().restrict(self.limits)
-    }
-
     /// Sets how far the hybrid clock may run ahead of the wall clock.
     #[must_use]
     pub fn with_clock_ahead_max(self, ahead_ms_max: u64) -> Self {
@@ -226,16 +221,11 @@ impl Leader {
     ///
     /// Neither moves a vector, so the change feed would miss them. An announcement has no effect on its items.
     pub fn announce(&mut self, now_ms: u64, items: Vec<ItemKey>) -> Result<Change, WriteRefusal> {
-        let body = Body::Announce(items);
-        let protocol_min = body.protocol_min();
-        if !self.catalog().gate().allows(protocol_min) {
-            return Err(WriteRefusal::UpgradeNeeded { protocol_min });
-        }
         if !self.is_member() {
             return Err(WriteRefusal::NotAMember);
         }
         let written = self.allocate_dot(now_ms, None)?;
-        Ok(self.change(written, body))
+        Ok(self.change(written, Body::Announce(items)))
     }
 }
 

@@ -147,9 +147,6 @@ impl Spaces {
     /// The number of wholly erased spaces that are remembered, for nodes that were away.
     pub const ERASED_MAX: usize = 256;
 
-    /// The first protocol that reads spaces.
-    pub const PROTOCOL_MIN: u8 = 5;
-
     /// Returns the spaces that are not dropped.
     pub fn live(&self) -> impl Iterator<Item = &Space> {
         self.all.iter().filter(|space| !space.is_dropped)

@@ -1,6 +1,5 @@
 //! Each error of a request maps to one failure: its code, its outcome, and whether to retry.
 
-use tombolo_replication::leader::WriteRefusal;
 use tombolo_replication::request::{ErrorCode, Failure, RequestOutcome};
 
 use super::{RequestError, RouteError, SubmitError, TableError};
@@ -91,13 +90,7 @@ impl SubmitError {
             // The client retries the first two itself, so no caller gets them.
             Self::NotHome | Self::TooManyUnconfirmed | Self::Unknown => ErrorCode::StorageFailed,
         };
-        let retry_after_ms = match self {
-            Self::Refused(WriteRefusal::TooManyIdempotencyKeys { retry_after_ms }) => {
-                *retry_after_ms
-            }
-            _ => 0,
-        };
-        Failure { retry_after_ms, ..Failure::new(code, self.to_string()) }
+        Failure::new(code, self.to_string())
     }
 }
 

@@ -79,7 +79,7 @@ impl<'a> Access<'a> {
 
     /// Issues a token. At return it is durable here, and known to every peer that answers.
     ///
-    /// Several grants, or spaces, wait for the recorded protocol, which keeps earlier releases out for good. Such a release would
+    /// A new form of grants waits for the recorded protocol, which keeps earlier releases out for good. Such a release would
     /// refuse the whole page with this token, and so miss the revocations in it.
     pub async fn create_token(self, new: NewToken) -> Result<Secret, TokenError> {
         self.0.tables.catalog_order.require(new.grants.protocol_min()).await?;

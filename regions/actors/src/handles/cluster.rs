@@ -123,7 +123,6 @@ impl Cluster<'_> {
 
     async fn call_function(self, command: FunctionCommand) -> Result<Agreed, TableError> {
         let order = &self.0.tables.catalog_order;
-        order.require(Function::PROTOCOL_MIN).await?;
         let agreed = order.agree(CatalogCommand::Function(command)).await?;
         if let Agreed::Done(dot) | Agreed::Unchanged(Some(dot)) = agreed {
             order.confirm(dot, ConfirmationScope::Everywhere).await?;

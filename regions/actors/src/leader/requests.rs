@@ -5,7 +5,6 @@ use std::sync::Arc;
 use actix::prelude::*;
 use tokio::sync::oneshot;
 use tombolo_replication::idempotency::{LedgerLookup, LedgerRecord, RequestIdentity};
-use tombolo_replication::leader::WriteRefusal;
 use tombolo_replication::scheduler::{Sender, Ticket};
 
 use super::scheduled::{Requests, Scheduled};
@@ -42,10 +41,7 @@ impl Scheduled for Recall {
             return send_reply(reply, Err(SubmitError::Stopping));
         }
         match leader.repeated(Some(request)) {
-            // The ledger's capacity is checked when the request is decided.
-            Ok(None) | Err(SubmitError::Refused(WriteRefusal::TooManyIdempotencyKeys { .. })) => {
-                send_reply(reply, Ok(None));
-            }
+            Ok(None) => send_reply(reply, Ok(None)),
             Ok(Some((record, _))) => {
                 leader.when_durable(move |result| send_reply(reply, result.map(|()| Some(record))));
             }

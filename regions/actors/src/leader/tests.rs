@@ -50,7 +50,7 @@ impl LoneRegion {
         let name = TableName::new("items").unwrap();
         let command = TableCommand { name, operation, condition: None, request: None };
         let answer = region.cluster().call_table(command, ConfirmationScope::Here).await.unwrap();
-        region.tables.catalog_order.require(Ttl::PROTOCOL_MIN).await.unwrap();
+        region.tables.catalog_order.require(tombolo_replication::Gate::NEWEST).await.unwrap();
         Self { region, table: answer.table.unwrap().id, _directory: directory }
     }
 

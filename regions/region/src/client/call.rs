@@ -25,8 +25,6 @@ pub(super) struct ClientCall<'a> {
     /// Builds the typed form in which the call is forwarded, if it has one.
     pub(super) typed: Option<&'a dyn Fn() -> ItemRequest>,
     pub(super) http: Option<&'a dyn HttpForm>,
-    /// The protocol that all members must read before the call is forwarded, if the typed form's is too old.
-    pub(super) protocol_min: Option<u8>,
     /// Set for a keyed write that comes from its client.
     pub(super) attempt: Option<&'a Attempt<'a>>,
 }

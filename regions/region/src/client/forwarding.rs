@@ -18,7 +18,6 @@ use tombolo_protocol::{
     EncodeError, ForwardedRequest, ForwardedResponse, ItemRequest, ItemResponse,
 };
 use tombolo_replication::StartRecord;
-use tombolo_replication::idempotency::IdempotencyRecord;
 use tombolo_replication::request::{RequestOutcome, Ttl};
 
 use super::call::ClientCall;
@@ -110,9 +109,6 @@ impl ClientCall<'_> {
         {
             return Ok(ForwardOutcome::Unreachable);
         }
-        if let Some(protocol_min) = self.protocol_min {
-            Box::pin(self.region.cluster().catalog_order().require(protocol_min)).await?;
-        }
         let typed = self.typed_form(timeout)?;
         let is_typed = typed.is_some();
         let request = match (typed, self.http_form()) {
@@ -161,12 +157,6 @@ impl ClientCall<'_> {
         let session = self.context.session.clone();
         let principal = self.context.principal.clone();
         let mut request = ForwardedRequest { session, principal, request: typed() };
-        if let Some(identity) = request.request.identity_mut()
-            && !gate.allows(IdempotencyRecord::LIFE_PROTOCOL_MIN)
-        {
-            // An older member keeps every key for the whole time.
-            identity.life_s = None;
-        }
         if !gate.allows(StartRecord::PROTOCOL_MIN) {
             request.drop_tags_without_ids();
         }

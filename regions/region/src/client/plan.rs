@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use tombolo_actors::RequestError;
 use tombolo_causality::VersionVector;
-use tombolo_replication::idempotency::RecordedBody;
 use tombolo_replication::leader::{Condition, PerItem, WriteCommand};
 use tombolo_replication::request::{Guarantees, ItemWrite, WriteOptions};
 use tombolo_replication::{Consistency, Strategy, TableId};
@@ -59,9 +58,6 @@ impl ClientCall<'_> {
         if let Some(reply) = self.await_session_for_writes(writes).await? {
             return Ok(Served::Elsewhere(reply));
         }
-        if needs_records(writes, options) {
-            self.require_records().await?;
-        }
         self.plan_write(writes, options).map(Served::Here)
     }
 
@@ -73,11 +69,7 @@ impl ClientCall<'_> {
     ) -> Option<WritePlan> {
         let view = self.region.data().borrow_view();
         let names_version = |it: &ItemWrite| matches!(it.condition, Some(Condition::Versions(_)));
-        let reads_records = || view.catalog().gate().allows(RecordedBody::EXTENDED_PROTOCOL_MIN);
-        if !self.context.is_shown_by(view.vector())
-            || writes.iter().any(names_version)
-            || needs_records(writes, options) && !reads_records()
-        {
+        if !self.context.is_shown_by(view.vector()) || writes.iter().any(names_version) {
             return None;
         }
         let plan = self.plan_in(&view, writes, options).ok()?;
@@ -125,9 +117,4 @@ impl ClientCall<'_> {
         }
         Ok(WritePlan { command, tables, strategy, needs, change_bytes })
     }
-}
-
-/// Returns true if the change has the idempotency record of several items.
-fn needs_records(writes: &[ItemWrite], options: &WriteOptions) -> bool {
-    writes.len() > 1 && options.identity.is_some()
 }

@@ -76,7 +76,6 @@ impl ClientCall<'_> {
                 guarantees,
                 typed: None,
                 http: None,
-                protocol_min: None,
                 attempt: None,
             };
             (call.respond(items, Returns::Value), context.session)

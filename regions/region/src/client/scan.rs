@@ -62,9 +62,7 @@ impl Client<'_> {
             Some(cursor) => Some(self.reach_first_page(cursor, guarantees).await?),
             None => None,
         };
-        let mut call = self.call(guarantees, Some(&typed))?;
-        call.protocol_min = range.is_query().then_some(ScanRange::QUERY_PROTOCOL_MIN);
-        let view = match call.read(Some(table), None, None).await? {
+        let view = match self.call(guarantees, Some(&typed))?.read(Some(table), None, None).await? {
             Served::Here(view) => view,
             Served::Elsewhere(reply) => {
                 return self.receive(reply, |response| match response {
@@ -82,9 +80,6 @@ impl Client<'_> {
         let readable = self.context.grants().prefixes(Scope::Read, table.name.as_str());
         let granted = KeyRange::all().among(readable);
         let position = (**view.vector()).clone();
-        let may_report_totals = self.context.hop == Hop::First
-            || range.is_query()
-            || view.catalog().gate().allows(ScanRange::QUERY_PROTOCOL_MIN);
         let stage = if range.is_query() {
             ScanStage::Brief
         } else if range.index.is_none() && range.limit <= SHORT_PAGE_ITEMS && !view.is_remote() {
@@ -103,8 +98,7 @@ impl Client<'_> {
         let PageTotals { examined, count } = page.totals;
         self.region.metrics().examined_rows.inc_by(examined as u64);
         Ok(Page {
-            // An earlier release reads only the page that lists all its rows.
-            examined: if may_report_totals { examined } else { page.items.len() },
+            examined,
             count,
             items: page.items,
             next: cut.or(next).map(|next| next.requiring(required)),

@@ -15,9 +15,6 @@ use tombolo_replication::request::Guarantees;
 use super::call::Routing;
 use super::{CheckedView, Client};
 
-/// The first protocol whose regions answer a forwarded import.
-const IMPORT_PROTOCOL_MIN: u8 = 5;
-
 impl Client<'_> {
     /// Runs `read` on a blocking thread, as one of the region's scans. It gets a view that meets `guarantees`, the time
     /// by which it judges deadlines, and the meter of its result.
@@ -33,11 +30,6 @@ impl Client<'_> {
         let now_ms = self.expiry_ms();
         let meter = self.meter();
         Ok(run_blocking(permit, move || read(view, now_ms, meter)).await?)
-    }
-
-    /// Fails unless every member takes an import.
-    pub async fn require_import(&self) -> Result<(), RequestError> {
-        Ok(self.region.cluster().catalog_order().require(IMPORT_PROTOCOL_MIN).await?)
     }
 
     /// Returns the table once this region can decide its writes. Otherwise the error holds the answer of a region that can.

@@ -6,7 +6,6 @@
 use tombolo_actors::host::reads::read_head;
 use tombolo_actors::{RequestError, SubmitError, TableError, WriteAnswer};
 use tombolo_causality::RegionId;
-use tombolo_replication::idempotency::RecordedBody;
 use tombolo_replication::leader::{ItemCommand, PerItem, WriteCommand, WriteRefusal};
 use tombolo_replication::request::{ItemWrite, WriteOptions, Written};
 use tombolo_replication::{Change, ItemKey, TableId};
@@ -127,12 +126,6 @@ impl<'a> ClientCall<'a> {
         }
         let routing = self.send(strategy, &mut change).await?;
         Ok(routing.map(|answer| ConfirmedWrite { answer, holders: change.holders }))
-    }
-
-    /// Waits until every member reads the idempotency record of several items.
-    pub(super) async fn require_records(&self) -> Result<(), RequestError> {
-        let catalog_order = self.region.cluster().catalog_order();
-        Ok(catalog_order.require(RecordedBody::EXTENDED_PROTOCOL_MIN).await?)
     }
 
     /// Returns `command` as the leader gets it. A home adds its commit point, and copies the items because it may

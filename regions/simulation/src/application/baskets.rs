@@ -26,7 +26,6 @@ impl Application<'_> {
         let plan = &self.0.plan;
         let mut random = Random::new(plan.seed ^ 0xba5c_e750);
         let Ok(fields) = Fields::parse(FIELDS) else { unreachable!("a constant") };
-        // The retention makes the definition wait for protocol 5, which expiries need too.
         let schema = Schema { fields, conflict_retention_s: Some(1), ..Schema::default() };
         let documents = (DataType::Document, ResolverKind::Merge);
         self.define(BASKETS, documents, (Strategy::MultiLeader, schema), &mut random).await?;

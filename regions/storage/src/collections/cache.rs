@@ -19,8 +19,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use tombolo_datatypes::ItemState;
 use tombolo_memory::MemoryBudget;
-use tombolo_protocol::StoredHead;
-use tombolo_replication::Gate;
 
 use self::entries::CacheEntries;
 pub(super) use self::entry::Decoded;
@@ -123,10 +121,9 @@ impl CollectionCache {
         row.len() >= LONG_ROW_PAGES * self.page_bytes
     }
 
-    /// Returns true if `state` is to be stored in pages. Until `gate` allows them, an older node may read the state.
-    pub(crate) fn needs_pages(&self, state: &ItemState, gate: Gate) -> bool {
-        gate.allows(StoredHead::PROTOCOL_MIN)
-            && state.loaded_bytes() >= PAGED_PAGES * self.page_bytes
+    /// Returns true if `state` is to be stored in pages.
+    pub(crate) fn needs_pages(&self, state: &ItemState) -> bool {
+        state.loaded_bytes() >= PAGED_PAGES * self.page_bytes
     }
 
     /// Returns true if the stored `key` has a pin.

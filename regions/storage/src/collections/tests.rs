@@ -20,6 +20,9 @@ pub(super) const PAGED_TYPES: [DataType; 3] = [DataType::Redis, DataType::Set, D
 const TINY_PAGES: OverlayOptions =
     OverlayOptions { page_bytes: 64, recent_bytes_max: 0, ..NEVER_SEALS };
 
+/// These pages are so large that every item is a row, as in the state of a release without pages.
+const ONLY_ROWS: OverlayOptions = OverlayOptions { page_bytes: 1 << 20, ..TINY_PAGES };
+
 /// Returns an operation that adds and removes numbered leaves. A register takes a value of a like size.
 pub(super) fn edit(state: Arc<ItemState>, added: &[u32], removed: &[u32]) -> Operation {
     let removed = removed.iter().filter(|number| !added.contains(number));
@@ -60,14 +63,13 @@ struct Fixture {
 
 impl Fixture {
     /// Returns a store on each engine, with a table that is named for each data type.
-    fn both(protocol: u8, options: OverlayOptions) -> [Self; 2] {
+    fn both(options: OverlayOptions) -> [Self; 2] {
         [None, Some(Arc::default())].map(|database| {
             let region = match &database {
                 Some(database) => TestStore::leased(&take_over(database), options),
                 None => TestStore::new(options),
             };
             let mut fixture = Self { region, database, options };
-            fixture.region.upgrade_to(protocol);
             for data_type in PAGED_TYPES.into_iter().chain([DataType::Register]) {
                 fixture.region.define(data_type.name(), data_type);
             }

@@ -54,13 +54,8 @@ impl Overlay {
                 records.extend(recent.into_iter().filter(is_valid));
             }
         }
-        let LedgerClock { limits, now_ms, .. } = self.ledger_clock;
-        let summary = self.snapshot.ledger().summary();
-        let first_expiry_ms = match summary.used.records {
-            0 => limits.ttl_ms,
-            _ => (u64::from(summary.first_deadline_s) * 1_000).saturating_sub(now_ms),
-        };
-        Ok(LedgerLookup { records, stored, limits, used: self.ledger_use(), first_expiry_ms })
+        let limits = self.ledger_clock.limits;
+        Ok(LedgerLookup { records, stored, limits, used: self.ledger_use() })
     }
 
     /// Sets the time since the store was opened. Call it before a group closes.

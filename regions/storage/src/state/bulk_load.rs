@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::encode_ledger_record;
+use tombolo_replication::Catalog;
 use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::space::SpaceRecord;
 use tombolo_replication::state_transfer::RecordPosition;
 use tombolo_replication::tentative::VoidWrite;
-use tombolo_replication::{Catalog, Gate};
 
 use super::builds::Builds;
 use super::edits::{self, Edits};
@@ -26,15 +26,15 @@ use crate::layer::Layer;
 pub(crate) type BulkRow = (Box<[u8]>, Arc<ItemState>, bool);
 
 impl StateDatabase {
-    /// Adds items, durably. `gate` must be that of the checkpoint.
-    pub(crate) fn add_rows(&self, rows: &[BulkRow], gate: Gate) -> Result<(), StorageError> {
+    /// Adds items, durably.
+    pub(crate) fn add_rows(&self, rows: &[BulkRow]) -> Result<(), StorageError> {
         let indexes = Indexes::default();
         let mut edits = Edits::new(&indexes);
         let mut rows = rows.iter();
         let mut unfinished = None;
         while rows.len() > 0 || unfinished.is_some() {
             let transaction = self.database.begin_write()?;
-            let mut written = ItemTables::open(self, &transaction, &mut edits, gate)?;
+            let mut written = ItemTables::open(self, &transaction, &mut edits)?;
             written.unfinished = unfinished;
             // Rows arrive in order and share their pages, so only a paged item needs further transactions.
             while written.write_pages(self.chunk_bytes())?

@@ -5,7 +5,6 @@
 //! crash before it undoes them. Views keep the previous snapshot meanwhile.
 
 use redb::{Durability, WriteTransaction};
-use tombolo_replication::Gate;
 
 use super::StateDatabase;
 use super::edits::{self, Edits};
@@ -19,7 +18,6 @@ pub(super) struct ChunkWriter<'a> {
     /// The edits that are not written yet.
     pub(super) edits: Edits<'a>,
     chunk_bytes: usize,
-    gate: Gate,
 }
 
 impl StateDatabase {
@@ -44,8 +42,8 @@ impl StateDatabase {
 }
 
 impl<'a> ChunkWriter<'a> {
-    pub(super) fn new(state: &'a StateDatabase, indexes: &'a Indexes, gate: Gate) -> Self {
-        Self { state, edits: Edits::new(indexes), chunk_bytes: state.chunk_bytes(), gate }
+    pub(super) fn new(state: &'a StateDatabase, indexes: &'a Indexes) -> Self {
+        Self { state, edits: Edits::new(indexes), chunk_bytes: state.chunk_bytes() }
     }
 
     /// Calls `write_next` until it returns false, or has failed. The caller must write the edits that are left.
@@ -57,7 +55,7 @@ impl<'a> ChunkWriter<'a> {
         let mut unfinished = None;
         while has_more || unfinished.is_some() {
             let transaction = self.state.begin_chunk()?;
-            let mut rows = ItemTables::open(self.state, &transaction, &mut self.edits, self.gate)?;
+            let mut rows = ItemTables::open(self.state, &transaction, &mut self.edits)?;
             rows.unfinished = unfinished;
             while rows.write_pages(self.chunk_bytes)?
                 && has_more

@@ -90,8 +90,8 @@ impl StateDatabase {
         let indexes = Indexes::of(&after.catalog);
         let snapshot = self.snapshot()?;
         let mut builds = Builds::of(&indexes, &snapshot, layer)?;
-        let mut writer = ChunkWriter::new(self, &indexes, after.catalog.gate());
-        let plan = RunPlan::new(&snapshot, &after.catalog, layer.item_count(), limits.runs_max);
+        let mut writer = ChunkWriter::new(self, &indexes);
+        let plan = RunPlan::new(&snapshot, layer.item_count(), limits.runs_max);
         let has_run = plan.has_run(layer, &snapshot)?;
         let run = has_run.then(|| RunWriter::new(self, layer.item_count())).transpose()?;
         let may_expire = snapshot.earliest_deadline.is_some();
@@ -113,8 +113,7 @@ impl StateDatabase {
 
         let transaction = self.begin_durable()?;
         self.record_peak(&transaction)?;
-        let mut rows =
-            ItemTables::open(self, &transaction, &mut writer.edits, after.catalog.gate())?;
+        let mut rows = ItemTables::open(self, &transaction, &mut writer.edits)?;
         let dropped = before.iter().filter(|table| after.catalog.by_id(&table.id).is_none());
         let dropped: BTreeSet<_> = dropped.map(|table| table_bytes(&table.id)).collect_few();
         dropped.iter().try_for_each(|table| rows.remove_all(*table))?;

@@ -186,7 +186,7 @@ impl StateStore for RemoteState {
     ) -> Result<u64, StorageError> {
         let catalog = &after.catalog;
         let indexes = Indexes::of(&after.catalog);
-        let mut pending = PendingCommit::new(&indexes, catalog.gate());
+        let mut pending = PendingCommit::new(&indexes);
         let collected = self.add_items(&mut pending, layer, catalog)?;
         pending.set_builds(self.latest.builds(), &Builds::of(&indexes, &*self.latest, layer)?)?;
         for table in before.iter().filter(|table| catalog.by_id(&table.id).is_none()) {
@@ -216,7 +216,7 @@ impl StateStore for RemoteState {
 
     fn write_slice(&mut self, checkpoint: &StateCheckpoint) -> Result<u64, StorageError> {
         let indexes = Indexes::default();
-        let mut pending = PendingCommit::new(&indexes, checkpoint.catalog.gate());
+        let mut pending = PendingCommit::new(&indexes);
         self.add_requests(&mut pending, &Layer::default(), checkpoint)?;
         self.commit(pending)?;
         self.slice(&checkpoint.catalog, &Layer::default())

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use redb::{AccessGuard, ReadableTable, ReadableTableMetadata, Table, WriteTransaction};
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::{RowReplicas, row_is_contested, row_is_head, row_is_tentative};
-use tombolo_replication::Gate;
 
 use super::edits::Edits;
 use super::pages::{FileRows, PAGES};
@@ -32,7 +31,6 @@ pub(super) struct ItemTables<'a, 'b> {
     pub(super) tombstones: Table<'a, &'static [u8], ()>,
     meta: Table<'a, &'static str, &'static [u8]>,
     source: FileRows<BytesTable<'a>>,
-    gate: Gate,
     /// The paged item that was put last. It must be finished before the next one, and before a durable commit.
     pub(super) unfinished: Option<PageWriter>,
     edits: &'a mut Edits<'b>,
@@ -50,7 +48,6 @@ impl<'a, 'b> ItemTables<'a, 'b> {
         state: &StateDatabase,
         transaction: &'a WriteTransaction,
         edits: &'a mut Edits<'b>,
-        gate: Gate,
     ) -> Result<Self, StorageError> {
         let meta = transaction.open_table(META)?;
         let source = FileRows {
@@ -66,7 +63,6 @@ impl<'a, 'b> ItemTables<'a, 'b> {
             tombstones: transaction.open_table(TOMBSTONES)?,
             meta,
             source,
-            gate,
             unfinished: None,
             edits,
             changed_bytes: 0,
@@ -102,7 +98,7 @@ impl<'a, 'b> ItemTables<'a, 'b> {
 
     /// Writes an item to the main table. A paged one is left to [`Self::write_pages`].
     pub(super) fn put(&mut self, key: &[u8], state: &Arc<ItemState>) -> Result<(), StorageError> {
-        if !self.source.cache.needs_pages(state, self.gate) {
+        if !self.source.cache.needs_pages(state) {
             let row = self.encode(state)?;
             return self.replace(key, Some((state, &row)));
         }
@@ -150,7 +146,7 @@ impl<'a, 'b> ItemTables<'a, 'b> {
         (key, state): (&[u8], &Arc<ItemState>),
         may_expire: bool,
     ) -> Result<(), StorageError> {
-        if self.source.cache.needs_pages(state, self.gate) || self.source.has_pages(key)? {
+        if self.source.cache.needs_pages(state) || self.source.has_pages(key)? {
             return self.put(key, state);
         }
         let row = self.encode(state)?;

@@ -258,7 +258,7 @@ fn keep_paged_items(
     snapshot: &RemoteSnapshot,
 ) -> Result<(), StorageError> {
     for (key, state) in layer.iter(&ByteRange::all(), u64::MAX) {
-        if snapshot.collections().needs_pages(&state, view.catalog().gate())
+        if snapshot.collections().needs_pages(&state)
             && Layer::find(view.layers.iter(), &key, u64::MAX)
                 .is_some_and(|latest| Arc::ptr_eq(&latest, &state))
         {

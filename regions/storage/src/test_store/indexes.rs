@@ -6,8 +6,8 @@ use tombolo_datatypes::{DataType, JsonText, Operation, Pointer};
 use tombolo_replication::index::{Direction, Index, IndexSearch};
 use tombolo_replication::leader::{TableCommand, TableOperation};
 use tombolo_replication::{
-    Catalog, Consistency, IndexDefinition, ItemKey, Reconfiguration, Schema, Strategy, TableId,
-    TableName, TableShape,
+    Consistency, IndexDefinition, ItemKey, Reconfiguration, Schema, Strategy, TableId, TableName,
+    TableShape,
 };
 use tombolo_resolvers::ResolverKind;
 
@@ -22,21 +22,8 @@ fn schema(fields: &[&str]) -> Arc<Schema> {
 }
 
 impl TestStore {
-    /// Records protocol 4.
-    pub(crate) fn record_protocol(&mut self) {
-        self.upgrade_to(4);
-    }
-
-    pub(crate) fn upgrade_to(&mut self, protocol: u8) {
-        let mut catalog = Catalog::clone(self.leader.catalog());
-        catalog.upgrade(protocol);
-        self.leader.replace_catalog(Arc::new(catalog));
-        self.overlay.stage_catalog(self.leader.catalog()).unwrap();
-    }
-
-    /// Records protocol 4, and defines a table of siblings with the index `i` on `fields`.
+    /// Defines a table of siblings with the index `i` on `fields`.
     pub(crate) fn define_indexed(&mut self, name: &str, fields: &[&str]) -> TableId {
-        self.record_protocol();
         let shape = TableShape {
             data_type: DataType::Register,
             resolver: ResolverKind::Siblings,

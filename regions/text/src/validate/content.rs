@@ -74,7 +74,7 @@ fn read_element(
 ) -> Result<(), InvalidUpdate> {
     match kind {
         BINARY => reader.bytes().map(drop),
-        JSON_VALUES if rules != ContentRules::Protocol4 => match reader.string()? {
+        JSON_VALUES => match reader.string()? {
             "undefined" => Ok(()),
             json => check_json(json, rules),
         },
@@ -83,7 +83,7 @@ fn read_element(
             let _attribute = reader.string()?;
             check_json(reader.string()?, rules)
         }
-        TYPE => read_shared_type(reader, rules),
+        TYPE => read_shared_type(reader),
         SUBDOCUMENT => {
             let _guid = reader.string()?;
             let options = reader.peek()?;
@@ -94,11 +94,10 @@ fn read_element(
     }
 }
 
-fn read_shared_type(reader: &mut Reader<'_>, rules: ContentRules) -> Result<(), InvalidUpdate> {
+fn read_shared_type(reader: &mut Reader<'_>) -> Result<(), InvalidUpdate> {
     use shared_type::{ARRAY, MAP, TEXT, XML_ELEMENT, XML_FRAGMENT, XML_HOOK, XML_TEXT};
     match reader.byte()? {
         ARRAY | MAP | TEXT | XML_FRAGMENT | XML_TEXT => Ok(()),
-        XML_HOOK if rules == ContentRules::Protocol4 => Err(unsupported("shared type", XML_HOOK)),
         XML_ELEMENT | XML_HOOK => {
             let _name = reader.string()?;
             Ok(())

@@ -57,7 +57,6 @@ fn the_json_of_an_editor_nests_127_levels() {
     };
     assert_eq!(validate(&nested(127)), Ok(()));
     assert_eq!(validate(&nested(128)), Err(TooDeep(127)));
-    assert!(is_read_by_older_regions(&nested(127)) && !is_read_by_older_regions(&nested(128)));
 }
 
 #[test]
@@ -74,7 +73,6 @@ fn all_content_of_yjs_is_valid_and_reaches_yrs_as_a_placeholder() {
         assert_eq!(validate(&update), Ok(()), "{update:?}");
         assert_eq!(merge(&[&update]), update);
         assert!(Update::decode_v1(&with_placeholders(&update).unwrap()).is_ok(), "{update:?}");
-        assert!(!is_read_by_older_regions(&update), "{update:?}");
     }
 }
 

@@ -47,7 +47,7 @@ pub(super) fn read_values(
         if current.is_object {
             read_name(reader, rules)?;
         }
-        if let Some(inner) = read_value_start(reader, rules)? {
+        if let Some(inner) = read_value_start(reader)? {
             require(enclosing.len() < depth_max, InvalidUpdate::TooDeep(depth_max))?;
             enclosing.push(current);
             current = inner;
@@ -56,13 +56,9 @@ pub(super) fn read_values(
 }
 
 /// Reads a value, but not its elements or members.
-fn read_value_start(
-    reader: &mut Reader<'_>,
-    rules: ContentRules,
-) -> Result<Option<OpenValue>, InvalidUpdate> {
+fn read_value_start(reader: &mut Reader<'_>) -> Result<Option<OpenValue>, InvalidUpdate> {
     match reader.byte()? {
         tag::TRUE | tag::FALSE | tag::NULL | tag::UNDEFINED => Ok(None),
-        tag::INTEGER if rules == ContentRules::Protocol4 => reader.integer().map(|_| None),
         tag::INTEGER => reader.wide_integer().map(|_| None),
         tag::FLOAT => reader.take(size_of::<f32>()).map(|_| None),
         tag::DOUBLE | tag::BIG_INTEGER => reader.take(size_of::<f64>()).map(|_| None),
@@ -80,11 +76,7 @@ fn read_value_start(
 /// Reads a member's name. An editor makes `__proto__` the object's prototype. If that is a byte array, the editor
 /// throws whenever it encodes its document.
 fn read_name(reader: &mut Reader<'_>, rules: ContentRules) -> Result<(), InvalidUpdate> {
-    let refused: &[u8] = match rules {
-        ContentRules::Extent => &[],
-        ContentRules::Stored => &[tag::BYTES],
-        ContentRules::Protocol4 => &[tag::BYTES, tag::ARRAY, tag::OBJECT],
-    };
-    let is_refused = reader.string()? == "__proto__" && refused.contains(&reader.peek()?);
+    let is_prototype = reader.string()? == "__proto__";
+    let is_refused = is_prototype && reader.peek()? == tag::BYTES && rules == ContentRules::Stored;
     require(!is_refused, InvalidUpdate::Prototype)
 }

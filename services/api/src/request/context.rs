@@ -69,12 +69,7 @@ impl ApiContext {
         Key::new(text).or_else(|error| {
             let view = self.region.data().view();
             let table = view.catalog().by_name(table).ok_or(error)?;
-            let key = Key::for_type(text, table.shape.data_type)?;
-            // Even a read may be forwarded to a region that cannot decode the key.
-            if !view.catalog().gate().allows(key.protocol_min()) {
-                return Err(self.region.restricted().upgrade_needed(key.protocol_min()).into());
-            }
-            Ok(key)
+            Ok(Key::for_type(text, table.shape.data_type)?)
         })
     }
 

@@ -9,8 +9,8 @@
 //! all members' writes, because a member that is away may have receipts. The deletions are ordinary changes, because
 //! deadlines would miss the checkpoints of earlier releases.
 //!
-//! Earlier releases leave no receipts. So a table's idle times count from its *first receipt*, which is written once
-//! all members run this release. An application's own local documents never expire, because it could not rebuild them.
+//! The first releases left no receipts. So a table's idle times count from its *first receipt*, which its first
+//! sweep writes. An application's own local documents never expire, because it could not rebuild them.
 
 #[cfg(test)]
 mod tests;
@@ -32,8 +32,6 @@ use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::metrics::CouchMetrics;
 
-/// The first protocol whose regions leave receipts.
-const RECEIPTS_PROTOCOL_MIN: u8 = 5;
 /// The end of a receipt's key, after that of its checkpoint.
 const RECEIPT: &str = "\0read";
 /// The members in which PouchDB, CouchDB and Couchbase Lite keep their sequences.
@@ -123,8 +121,8 @@ async fn sweep_regularly(region: &RestrictedRegion, metrics: &CouchMetrics) {
     let kept = region.settings().changes.checkpoint_retention + interval;
     sleep(interval.min(LOOK_INTERVAL)).await;
     loop {
-        let catalog = Arc::clone(region.view().catalog());
-        if region.is_ready() && catalog.gate().allows(RECEIPTS_PROTOCOL_MIN) {
+        if region.is_ready() {
+            let catalog = Arc::clone(region.view().catalog());
             let before_ms = earlier_ms(region.complete_until_ms(), kept);
             let tables =
                 catalog.iter().filter(|table| table.shape.data_type == DataType::Revisions);

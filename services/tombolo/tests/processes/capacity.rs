@@ -152,7 +152,11 @@ fn feeds_warn_before_their_limit_and_refusals_of_every_mount_count() {
     assert_eq!(capacity(a)["refusals"]["refused"], 0);
     assert_eq!(FeedEvents::open(a, "since=now", "").status(), 503);
     assert_eq!(a.call("GET", "/couch/notes/_changes?feed=longpoll", None).status, 503);
-    assert_eq!(capacity(a)["refusals"]["codes"], json!({"overloaded": 2}));
+    let refusals = capacity(a)["refusals"].take();
+    assert_eq!(refusals["codes"], json!({"overloaded": 2}));
+    assert_eq!([&refusals["window_s"], &refusals["refused"]], [300, 2]);
+    assert_eq!(a.metric("tombolo_capacity_refusals_total{code=\"overloaded\"}").to_string(), "2");
+    assert_eq!(a.metric("tombolo_capacity_level{resource=\"feeds\"}").to_string(), "2");
 
     drop(streams);
     eventually("the streams have ended", || used(a, "feeds") == 0);

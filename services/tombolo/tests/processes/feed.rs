@@ -164,7 +164,6 @@ fn a_later_page_of_a_scan_waits_for_the_position_of_the_first() {
     let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
-    // This waits for protocol 4, which the cursors need.
     a.define("pages", "document");
     transact(a, &["1", "2", "4"]);
     cluster.converge();

@@ -130,30 +130,6 @@ fn an_empty_region_does_not_serve_beside_a_member_that_is_too_old() {
 }
 
 #[test]
-fn a_token_of_several_grants_waits_for_a_member_of_an_earlier_release() {
-    let mut cluster = LocalCluster::unstarted(Distance::None, &|settings| {
-        settings.replication.identity_check /= 10;
-        settings.security.tokens = true;
-    });
-    let a = cluster.at_mut("a");
-    a.start();
-    a.credentials.token = Some(crate::tokens::recover(a));
-    let [a, b, _] = cluster.all();
-    // Protocol 4 is the last without such tokens.
-    listen_as(b, 4);
-    eventually("b needs an upgrade", || {
-        let members = a.call_admin("GET", "/v1/members").expect(200);
-        members["agreement"]["upgrade_needed"] == json!(["b"])
-    });
-
-    let request = json!({"name": "early", "grants": [{"scopes": ["read"]}, {"scopes": ["write"]}]});
-    let refused = a.send_admin("POST", "/v1/tokens", Some(&request)).expect(503);
-    assert_eq!(refused["code"], "upgrade_needed");
-    assert_eq!(refused["detail"], "The request needs a newer release in b; upgrade first");
-    assert!(!a.call_admin("GET", "/v1/tokens").text().contains("early"));
-}
-
-#[test]
 fn a_volatile_cache_waits_for_a_member_of_an_earlier_release() {
     let cluster = start();
     let a = cluster.at("a");

@@ -225,7 +225,6 @@ impl SharedText {
         self.reserve(&difference)?;
         let update: Arc<[u8]> = take(&mut difference.update).into();
         let sent = Bytes::from_owner(Arc::clone(&update));
-        self.source.check_readable(sent.clone()).await?;
         let operation = if self.exists { TextOperation::Append } else { TextOperation::Create };
         let mut written = self.submit(caller, operation(Arc::clone(&update))).await;
         let account = self.memory.account();

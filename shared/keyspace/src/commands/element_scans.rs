@@ -48,9 +48,7 @@ pub(super) fn page_of_elements(tx: &mut Transaction, request: &Request, kind: Ki
     let can_seek = collection.len() > BUCKETS * PAGE_ELEMENTS && !collection.is_changed();
     let mut scan = ElementScan { key, collection, pattern, count: count.max(PAGE_ELEMENTS) };
     match cursors {
-        Some(cursors) if cursor == 0 && can_seek && cursors.are_understood() => {
-            scan.by_name(None, cursors)
-        }
+        Some(cursors) if cursor == 0 && can_seek => scan.by_name(None, cursors),
         Some(cursors) if cursor >= BY_NAME => match scan.find(cursor, cursors)? {
             Some(name) => scan.by_name(Some(&name), cursors),
             None => scan.by_bucket(0),

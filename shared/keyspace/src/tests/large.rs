@@ -11,14 +11,9 @@ const ELEMENTS: usize = 4_200;
 #[derive(Default)]
 struct Server {
     names: RefCell<BTreeMap<u64, Bytes>>,
-    has_older_peer: bool,
 }
 
 impl ElementCursors for Server {
-    fn are_understood(&self) -> bool {
-        !self.has_older_peer
-    }
-
     fn save(&self, cursor: u64, name: Bytes) {
         self.names.borrow_mut().insert(cursor, name);
     }
@@ -100,9 +95,6 @@ fn a_scan_seeks_and_returns_each_member_once_while_scores_change() {
 fn a_scan_misses_nothing_on_another_server() {
     let (mut store, mut members) = sorted_set();
     let mut found = Vec::new();
-    let upgrading = Server { has_older_peer: true, ..Server::default() };
-    assert_eq!(upgrading.page(&mut store, 10_000, 0, &mut Vec::new()), 1);
-
     let mut cursor = Server::default().page(&mut store, 1_000, 0, &mut found);
     let second = Server::default();
     cursor = second.page(&mut store, 10_000, cursor, &mut found);

@@ -166,7 +166,6 @@ mod tests {
             let bytes = append(PRINCIPAL, Vec::new(), &to_wire(&grants).unwrap()).unwrap();
             let earlier = decode_exact::<(u8, Option<Vec<&str>>, &str)>(PRINCIPAL, &bytes);
             assert_eq!(earlier.ok(), (count == 1).then(|| (3, Some(vec!["t"]), "k")));
-            assert_eq!(grants.protocol_min() <= 4, count == 1);
             assert_eq!(from_wire(decode_exact(PRINCIPAL, &bytes).unwrap()), Ok(grants));
         }
     }
@@ -177,7 +176,6 @@ mod tests {
             let grants = Grants::from(Grant { spaces: space_patterns(names).ok(), ..Grant::ALL });
             let bytes = append(PRINCIPAL, Vec::new(), &to_wire(&grants).unwrap()).unwrap();
             assert!(decode_exact::<(u8, Option<Vec<&str>>, &str)>(PRINCIPAL, &bytes).is_err());
-            assert_eq!(grants.protocol_min(), 5);
             assert_eq!(from_wire(decode_exact(PRINCIPAL, &bytes).unwrap()), Ok(grants));
         }
     }

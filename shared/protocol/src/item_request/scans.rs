@@ -39,9 +39,6 @@ pub struct ScanRange {
 }
 
 impl ScanRange {
-    /// The first protocol that reads a query, and a page with its totals.
-    pub const QUERY_PROTOCOL_MIN: u8 = 5;
-
     /// True if it has a filter or fields, or is a count.
     #[inline]
     pub fn is_query(&self) -> bool {

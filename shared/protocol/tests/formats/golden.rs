@@ -149,18 +149,11 @@ fn a_frame_in_parts() {
 }
 
 #[test]
-fn each_change_states_the_protocol_that_it_waits_for() {
-    let groups = [
-        (3, changes::all()),
-        (3, strategies::changes()),
-        (4, protocol_4::changes()),
-        (5, protocol_5::changes()),
-    ];
-    for (protocol, changes) in groups {
-        for (name, change) in changes {
-            let protocol = if name == "change-redefine-many" { 4 } else { protocol };
-            assert_eq!(change.protocol_min(), protocol, "{name}");
-        }
+fn no_change_of_a_protocol_up_to_the_oldest_waits_for_the_gate() {
+    let groups =
+        [changes::all(), strategies::changes(), protocol_4::changes(), protocol_5::changes()];
+    for (name, change) in groups.into_iter().flatten() {
+        assert_eq!(change.protocol_min(), tombolo_replication::Gate::OLDEST, "{name}");
     }
 }
 

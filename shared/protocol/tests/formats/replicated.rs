@@ -115,8 +115,7 @@ fn step() -> impl Strategy<Value = Step> {
 /// Returns two leaders that have one table, and that table.
 fn leaders(data_type: DataType, resolver: ResolverKind, schema: Schema) -> ([Leader; 2], TableId) {
     let [mut a, mut b] = ["a", "b"].map(|name| {
-        let mut catalog = Catalog::default();
-        catalog.upgrade(4);
+        let catalog = Catalog::default();
         let applier = Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, catalog);
         Leader::resume(ReplicaId::new(RegionId::new(name).unwrap(), Incarnation(1)), applier)
     });
@@ -263,5 +262,5 @@ fn the_recorded_siblings_of_a_transaction_leave_room_for_its_keys() {
     let stale = Condition::version(first[0].context().clone());
     let (_, change) = put(3, &long, Some(stale), &second);
     let bytes = seal(change).unwrap().bytes.len();
-    assert!(bytes <= limits.without_large_items().change_bytes_max, "{bytes}");
+    assert!(bytes <= ItemLimits::CHANGE_VALUES_MAX * limits.value_bytes_max, "{bytes}");
 }

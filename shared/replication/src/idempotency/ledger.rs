@@ -14,26 +14,18 @@ use super::{IdempotencyKeyHash, IdempotentRequest, LedgerRecord, RequestIdentity
 use crate::Catalog;
 use crate::leader::WriteRefusal;
 
-/// The first protocol whose regions keep the ledger on disk. Earlier ones hold every record in memory.
-const ON_DISK_PROTOCOL_MIN: u8 = 5;
-
-/// The memory of a record beside its response, in a layer and in a member with an earlier release.
+/// The memory of a record beside its response, in a layer.
 const RECORD_BYTES: usize = 320;
 
 /// The values of a response are always kept up to this size, which is below a record's overhead.
 const SMALL_BYTES_MAX: usize = 256;
-
-/// Returns true if all members keep their records on disk. Until then [`LedgerLimits::bytes_max`] bounds them.
-pub fn keys_are_on_disk(catalog: &Catalog) -> bool {
-    catalog.gate().allows(ON_DISK_PROTOCOL_MIN)
-}
 
 /// The bounds of a ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LedgerLimits {
     /// The lifetime of a record.
     pub ttl_ms: u64,
-    /// The memory that a member with an earlier release has for the records.
+    /// Twice the room for the large values of all records.
     pub bytes_max: usize,
 }
 
@@ -123,8 +115,6 @@ pub struct LedgerLookup {
     pub limits: LedgerLimits,
     /// The amount of all its records.
     pub used: LedgerUse,
-    /// The time until the first of those expires.
-    pub first_expiry_ms: u64,
 }
 
 impl LedgerLookup {
@@ -147,14 +137,7 @@ impl LedgerLookup {
             }
             is_reused = true;
         }
-        let is_full = self.used.bytes + RECORD_BYTES > self.limits.bytes_max;
-        if is_reused {
-            Err(WriteRefusal::IdempotencyKeyReused)
-        } else if is_full && !keys_are_on_disk(catalog) {
-            Err(WriteRefusal::TooManyIdempotencyKeys { retry_after_ms: self.first_expiry_ms })
-        } else {
-            Ok(None)
-        }
+        if is_reused { Err(WriteRefusal::IdempotencyKeyReused) } else { Ok(None) }
     }
 
     /// Returns the records of all executions of `request`.

@@ -232,12 +232,6 @@ pub enum WriteRefusal {
     /// A different request used the same idempotency key.
     #[error("the idempotency key was already used for a different request")]
     IdempotencyKeyReused,
-    /// The idempotency ledger is full.
-    #[error("too many idempotency keys are stored; retry when older ones expire")]
-    TooManyIdempotencyKeys {
-        /// The time until space may be free, or 0 if unknown.
-        retry_after_ms: u64,
-    },
     /// A member of that name exists with a different address.
     #[error("the region is already a member with a different address")]
     MemberExists,
@@ -337,9 +331,6 @@ impl WriteRefusal {
     pub fn missing_protocol(&self) -> Option<u8> {
         match self.cause() {
             Self::UpgradeNeeded { protocol_min } => Some(*protocol_min),
-            Self::Operation(OperationError::GrowthNeedsUpgrade { .. }) => {
-                Some(tombolo_datatypes::ItemLimits::CLEARING_PROTOCOL_MIN)
-            }
             _ => None,
         }
     }

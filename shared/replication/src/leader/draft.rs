@@ -147,10 +147,8 @@ impl Leader {
                 Box::new(scratch.change(written, Body::Upgrade(protocol)))
             }
         };
-        // The record of a protocol opens the gate, and has checked its readers above.
         let protocol_min = change.protocol_min();
-        let gate = self.catalog().gate();
-        if !gate.allows(protocol_min) && !matches!(change.body, Body::Upgrade(_)) {
+        if !self.catalog().gate().allows(protocol_min) {
             return Err(WriteRefusal::UpgradeNeeded { protocol_min });
         }
         change.deps = Arc::new(basis.iter().filter(|(replica, _)| *replica != stream).collect());

@@ -84,15 +84,13 @@ impl Leader {
         state: &ItemState,
         now_ms: u64,
     ) -> Result<Delta, OperationError> {
-        let limits = ItemLimits { siblings_max: usize::MAX, ..self.item_limits() };
+        let limits = ItemLimits { siblings_max: usize::MAX, ..self.limits };
         let mut delta = if resolver.visible(state).exists() {
             resolver.operate(state, self.replica, Operation::Delete, None, &limits)?
         } else {
             Delta::empty(state.data_type()).ok_or(OperationError::NoSuchItem)?
         };
-        if self.catalog().gate().allows(Delta::EXPIRY_PROTOCOL_MIN) {
-            delta.mark_as_expiry();
-        }
+        delta.mark_as_expiry();
         if has_wholly_expired(state, now_ms) {
             let lost = resolver.all_conflicts(state).into_iter();
             let lost = lost.map(|it| (it.element, it.lost.written.dot));
@@ -115,7 +113,6 @@ impl Leader {
 
     /// Returns the deadline of a write on `state`. A settlement repeats it, unless it [keeps](Self::keeps_deadlines) it.
     pub(super) fn deadline(
-        &self,
         shape: &TableShape,
         state: &ItemState,
         (operation, ttl): (&Operation, Ttl),
@@ -133,9 +130,6 @@ impl Leader {
             (Operation::Settle(_), _) => return Ok(resolver.deadline(state)),
             (_, Ttl::After(_) | Ttl::At(_)) if !shape.allows_expiry() => {
                 return Err(WriteRefusal::ExpiryUnsupported { kind: shape.kind() });
-            }
-            (_, Ttl::After(_) | Ttl::At(_)) if !self.catalog().gate().allows(Ttl::PROTOCOL_MIN) => {
-                return Err(WriteRefusal::UpgradeNeeded { protocol_min: Ttl::PROTOCOL_MIN });
             }
             (_, Ttl::After(ttl_ms)) => Some(ttl_ms),
             (_, Ttl::At(at_ms)) => Some(at_ms.saturating_sub(now_ms)),

@@ -3,7 +3,6 @@
 use tombolo_causality::VersionVector;
 
 use super::{Leader, WriteRefusal};
-use crate::request::Ttl;
 use crate::{AgreedHorizon, Body, Change};
 
 impl Leader {
@@ -25,7 +24,6 @@ impl Leader {
         let mut times = self.catalog().expiry_times();
         times.expired_ms = before.map_or(0, |before| before.expired_ms_within(&horizon));
         if times.expired_ms == times.announced_ms {
-            let due_ms = due_ms.filter(|_| self.catalog().gate().allows(Ttl::PROTOCOL_MIN));
             times.announced_ms = times.announced_ms.max(due_ms.unwrap_or(0));
         }
         if before.is_some_and(|before| before.covers(&horizon) && before.times == times)

@@ -75,9 +75,6 @@ impl Leader {
         let shape = &table.shape;
         let data_type = shape.data_type;
         data_type.check_key(item.key.as_str(), &operation)?;
-        if !self.catalog().gate().allows(item.key.protocol_min()) {
-            return Err(WriteRefusal::UpgradeNeeded { protocol_min: item.key.protocol_min() });
-        }
         self.check_lengths(&operation)?;
         if command.claim > 0 && data_type.is_synced() {
             return Err(WriteRefusal::SyncedType { data_type, feature: "global claims" });
@@ -108,12 +105,12 @@ impl Leader {
             _ => true,
         };
 
-        let mut limits = ItemLimits { room_bytes, ..self.item_limits() };
+        let mut limits = ItemLimits { room_bytes, ..self.limits };
         if command.request.is_some() {
             // The remaining siblings are recorded with the response, which is part of the change.
             limits.conflict_bytes_max = limits.conflict_bytes_max.min(limits.value_bytes_max);
         }
-        let deadline = self.deadline(shape, &state, (&operation, ttl), now_ms)?;
+        let deadline = Self::deadline(shape, &state, (&operation, ttl), now_ms)?;
         let mut delta = if operation == Operation::Delete
             && is_obstacle(resolver, &state, &operation, now_ms)
         {
@@ -212,9 +209,8 @@ fn check_gate(gate: Gate, delta: &Delta) -> Result<(), WriteRefusal> {
     if gate.allows(Gate::NEWEST) {
         return Ok(());
     }
-    // Earlier forms have passed the gate with their table or their deadline.
     let protocol_min = delta_protocol_min(delta);
-    if protocol_min > Gate::FIRST_RECORDED && !gate.allows(protocol_min) {
+    if !gate.allows(protocol_min) {
         return Err(WriteRefusal::UpgradeNeeded { protocol_min });
     }
     Ok(())

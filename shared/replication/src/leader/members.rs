@@ -49,15 +49,12 @@ impl Leader {
                 }
                 let present = present.clone();
                 let written = self.allocate_dot(now_ms, None)?;
-                let joining = match &command {
+                let members = match command {
                     MemberCommand::Add { region, address } => {
-                        Some(present.with_newcomer(*region, address.clone(), written.dot))
+                        present.with_newcomer(region, address, written.dot)
                     }
-                    MemberCommand::Remove { .. } => None,
+                    MemberCommand::Remove { .. } => present.after(command, written.dot),
                 };
-                // Where a list cannot hold joining members yet, an added region counts at once.
-                let joining = joining.filter(|it| self.catalog().gate().allows(it.protocol_min()));
-                let members = joining.unwrap_or_else(|| present.after(command, written.dot));
                 self.applier.update_members(&members);
                 let change = self.change(written, Body::Members(Box::new(members)));
                 Ok(MemberDecision::Change(Box::new(change)))

@@ -192,7 +192,7 @@ impl Preparer {
 
     fn join_all(&self, entries: &mut [PreparedEntry], command: &WriteCommand) {
         let entry_bytes = entries.iter().map(PreparedEntry::bytes).sum();
-        let (mut room, returns) = self.0.recording_terms(command.returns, entry_bytes);
+        let mut room = self.0.recording_room(entry_bytes);
         for entry in entries {
             let PreparedEntry::Write(write, _) = entry else { continue };
             let Some(mut joined) = self.join(write, command) else { continue };
@@ -206,7 +206,7 @@ impl Preparer {
                     returns_value: true,
                     settled: None,
                 };
-                room -= joined.response.insert(item.recorded(returns, room)).value_bytes();
+                room -= joined.response.insert(item.recorded(command.returns, room)).value_bytes();
             }
             write.joined = Some(Box::new(joined));
         }

@@ -44,9 +44,6 @@ pub struct Pruned {
 }
 
 impl Pruning {
-    /// The first protocol whose releases prune idle items. Earlier ones only apply such changes.
-    pub const FIRST_PROTOCOL: u8 = 5;
-
     /// The size of the prunings in one change, and of the list of writes that one of them ends. It leaves room for
     /// the last step of a plan in a change that fits any frame.
     pub const BYTES_MAX: usize = 512 << 10;
@@ -78,8 +75,7 @@ impl Pruning {
         let resolver = table.resolver.resolver();
         let mut state = state.clone();
         state.collect_tombstones(catalog.horizon_in(&item.table));
-        let limits = catalog.gate().restrict(ItemLimits::default());
-        let mut delta = first_delta(&state, &limits)?;
+        let mut delta = first_delta(&state, &ItemLimits::default())?;
         if can_keep_deadlines(catalog.gate(), table) {
             delta.keep_deadlines(VersionVector::new());
         } else if !state.deadlines().is_empty() {
@@ -237,7 +233,7 @@ impl Leader {
         state.collect_tombstones(self.catalog().horizon_in(&item.table));
         self.inherit_rank(&mut delta, &state, definition.reign.epoch, command);
         let now_ms = self.catalog().expiry_ms(command.clock_ms);
-        let bytes_max = self.item_limits().change_bytes_max.max(ALWAYS_FITTING_BYTES);
+        let bytes_max = self.limits.change_bytes_max.max(ALWAYS_FITTING_BYTES);
         // The table may have moved to a custom resolver, whose inputs the losing writes are now.
         let is_current = Pruning::covers(table)
             && *state.context() == version

@@ -1,15 +1,12 @@
 //! The leader records the response to an idempotent request in the request's change.
 //!
-//! It omits values that the client did not ask for, or that fit neither the ledger nor the change. Members
-//! before protocol 4 cannot read such a record, so until all are upgraded every value is recorded.
+//! It omits values that the client did not ask for, or that fit neither the ledger nor the change.
 
-use tombolo_datatypes::OperationError;
 use tombolo_resolvers::{VisibleItem, VisibleValue};
 
 use super::batch::Unrecorded;
-use super::item_write::Prepared;
-use super::write::{DRAFTED_ITEM_BYTES, ITEM_BYTES, PreparedEntry};
-use super::{Decided, DecidedItem, Effect, Leader, PerItem, WriteRefusal};
+use super::write::{DRAFTED_ITEM_BYTES, ITEM_BYTES};
+use super::{Decided, DecidedItem, Effect, Leader, PerItem};
 use crate::idempotency::{
     IdempotencyRecord, IdempotentRequest, RecordedBody, RecordedConflict, RecordedReplies,
     RecordedResponse, RequestIdentity,
@@ -18,38 +15,9 @@ use crate::request::Returns;
 use crate::{Change, ItemDelta};
 
 impl Leader {
-    fn may_omit_values(&self) -> bool {
-        self.catalog().gate().allows(RecordedBody::EXTENDED_PROTOCOL_MIN)
-    }
-
-    /// Refuses a request whose record an older member could not read or receive.
-    pub(super) fn check_recordable(&self, entries: &[PreparedEntry]) -> Result<(), WriteRefusal> {
-        if self.may_omit_values() {
-            return Ok(());
-        }
-        let [PreparedEntry::Write(Prepared { state, delta, resolver, returns_value, .. }, _)] =
-            entries
-        else {
-            let protocol_min = RecordedBody::EXTENDED_PROTOCOL_MIN;
-            return Err(WriteRefusal::UpgradeNeeded { protocol_min });
-        };
-        // Concurrent additions may have grown a set beyond the limit for one region.
-        let room = self.change_bytes_max().saturating_sub(delta.bytes());
-        if *returns_value && !fits(resolver.resolver().visible(state), room) {
-            return Err(
-                OperationError::ItemTooLarge { bytes_max: self.limits.value_bytes_max }.into()
-            );
-        }
-        Ok(())
-    }
-
-    /// Returns the room for recorded values beside entries of `entry_bytes`, and what is recorded for `returns`.
-    pub(super) fn recording_terms(&self, returns: Returns, entry_bytes: usize) -> (usize, Returns) {
-        if !self.may_omit_values() {
-            return (usize::MAX, Returns::Value);
-        }
-        let in_change = self.change_bytes_max().saturating_sub(entry_bytes);
-        (self.room_for_values.min(in_change), returns)
+    /// Returns the room for recorded values beside entries of `entry_bytes`.
+    pub(super) fn recording_room(&self, entry_bytes: usize) -> usize {
+        self.room_for_values.min(self.change_bytes_max().saturating_sub(entry_bytes))
     }
 
     /// Adds the response to the change. The entries take `entry_bytes` of the change.
@@ -64,7 +32,7 @@ impl Leader {
         earlier: Unrecorded,
         rendered: Vec<(usize, RecordedResponse)>,
     ) {
-        let (mut room, returns) = self.recording_terms(returns, earlier.bytes + entry_bytes);
+        let mut room = self.recording_room(earlier.bytes + entry_bytes);
         let mut rendered = rendered.into_iter().peekable();
         let mut responses = PerItem::from_vec(earlier.responses);
         responses.reserve(decided.items.len());
@@ -79,8 +47,7 @@ impl Leader {
             responses.push(response);
         }
         // A region may keep a key longer than asked. It does so for a settlement, whose response is no list.
-        let may_shorten = self.catalog().gate().allows(IdempotencyRecord::LIFE_PROTOCOL_MIN)
-            && decided.items.iter().all(|item| item.settled.is_none());
+        let may_shorten = decided.items.iter().all(|item| item.settled.is_none());
         let life_s = identity.life_s.filter(|_| may_shorten);
         // Only a list has room for a deadline or a life.
         let is_plain = matches!(&*responses, [RecordedResponse { expires_at_ms: None, .. }]);

@@ -60,10 +60,9 @@ mod tests {
 
     use super::*;
     use crate::fixtures::{region, replica};
-    use crate::leader::{Applier, CatalogCommand};
+    use crate::leader::Applier;
     use crate::{
-        Acks, Catalog, Consistency, LeaderFollower, Membership, Strategy, TableName, TableShape,
-        Takeover,
+        Acks, Catalog, Consistency, LeaderFollower, Strategy, TableName, TableShape, Takeover,
     };
 
     #[test]
@@ -91,17 +90,6 @@ mod tests {
         });
         leader.alter(1, "altered", Consistency::Session).unwrap();
         leader.drop_table(1, "dropped").unwrap();
-        let draft = |leader: &mut Leader, steps: &[ReignStep]| {
-            let command = CatalogCommand::Reigns(steps.to_vec());
-            let members = Membership::founding([]);
-            leader.draft(1, replica("b"), &VersionVector::new(), &members, command).map(drop)
-        };
-        // The gate lets one step pass, but not yet a change of several.
-        assert_eq!(draft(&mut leader, &steps[2..3]), Ok(()));
-        assert_eq!(
-            draft(&mut leader, &steps),
-            Err(WriteRefusal::UpgradeNeeded { protocol_min: 4 })
-        );
         let mut follower = leader.applier.clone();
 
         let change = leader.decide_reigns(1, steps.to_vec()).unwrap().unwrap();

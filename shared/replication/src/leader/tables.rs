@@ -111,7 +111,6 @@ impl Leader {
         self.catalog().check_function(&definition)?;
         self.catalog().adopt_reign(&mut definition)?;
         let written = self.allocate_dot(now_ms, None)?;
-        let definition = self.in_recorded_protocol(definition);
         self.applier.define(definition.clone());
         Ok(Some(self.change(written, Body::Define(Box::new(definition)))))
     }
@@ -132,7 +131,7 @@ impl Leader {
         }
         let mut next = TableDefinition::clone(definition);
         next.shape.consistency = consistency;
-        if self.in_recorded_protocol(next).created_with != definition.created_with {
+        if self.with_origin(next).created_with != definition.created_with {
             // Only a whole definition can record what the table was created with.
             let change = Reconfiguration::Strategy(definition.shape.strategy, Some(consistency));
             return self.reconfigure(now_ms, name, change);
@@ -164,7 +163,7 @@ impl Leader {
     ) -> Result<Vec<TableDefinition>, WriteRefusal> {
         let catalog = self.catalog();
         let all = catalog.reconfigured(table, change)?.into_iter();
-        let all = all.map(|next| self.in_recorded_protocol(next));
+        let all = all.map(|next| self.with_origin(next));
         Ok(all.filter(|next| catalog.by_id(&next.id).is_some_and(|it| **it != *next)).collect())
     }
 
@@ -192,20 +191,14 @@ impl Leader {
         Ok(Some(self.change(written, body)))
     }
 
-    /// Fits the next version of a table to what all regions read. From protocol 4 on, a table keeps its preset
-    /// and remembers what it was created with.
-    fn in_recorded_protocol(&self, mut next: TableDefinition) -> TableDefinition {
-        let mut full = next.clone();
+    /// Lets the next version of a table remember what the table was created with.
+    fn with_origin(&self, mut next: TableDefinition) -> TableDefinition {
         if let Some(present) = self.catalog().by_id(&next.id) {
             let original = present.original();
             if original != next.original() || !original.is_like(&next.shape) {
-                full.created_with = Some((original.strategy, original.consistency));
+                next.created_with = Some((original.strategy, original.consistency));
             }
         }
-        if self.catalog().gate().allows(full.protocol_min()) {
-            return full;
-        }
-        next.shape.strategy = next.shape.strategy.without_preset();
         next
     }
 

@@ -38,15 +38,6 @@ fn leader(region: &str) -> Leader {
     Leader::resume(replica(region), nothing)
 }
 
-/// A leader whose catalog records protocol 4.
-fn upgraded(name: &str) -> Leader {
-    let mut catalog = Catalog::default();
-    catalog.upgrade(4);
-    let mut leader = leader(name);
-    leader.applier.replace_catalog(Arc::new(catalog));
-    leader
-}
-
 fn shape(data_type: DataType) -> TableShape {
     TableShape {
         data_type,

@@ -24,7 +24,7 @@ impl WriteCommand {
         catalog: &'c Catalog,
     ) -> Result<&'c TableDefinition, WriteRefusal> {
         let count = self.items.len();
-        self.check_count(catalog)?;
+        self.check_count()?;
         let find = |item: &ItemKey| catalog.by_id(&item.table).ok_or(WriteRefusal::NoSuchTable);
         let first = find(&self.items[0].item).map_err(|refusal| refusal.among(0, count))?;
         if count == 1 {
@@ -45,8 +45,8 @@ impl WriteCommand {
         Ok(first)
     }
 
-    /// Checks that every member reads a change of so many items.
-    fn check_count(&self, catalog: &Catalog) -> Result<(), WriteRefusal> {
+    /// Checks that one change can hold so many items.
+    fn check_count(&self) -> Result<(), WriteRefusal> {
         let count = self.items.len();
         if (1..=Change::ITEMS_MAX).contains(&count) {
             return Ok(());
@@ -57,10 +57,6 @@ impl WriteCommand {
         }
         if count > Change::DELTAS_MAX {
             return Err(WriteRefusal::TooManyKeys { count });
-        }
-        let protocol_min = Change::MANY_DELTAS_PROTOCOL_MIN;
-        if !catalog.gate().allows(protocol_min) {
-            return Err(WriteRefusal::UpgradeNeeded { protocol_min });
         }
         Ok(())
     }

@@ -107,7 +107,7 @@ impl Leader {
     /// True if a trial run of `patch` exceeds [`TRIAL_BYTES`]. A short patch can replace a field with much data beneath
     /// it.
     fn replaces_much(&self, shape: &TableShape, patch: &Operation, state: &ItemState) -> bool {
-        let limits = ItemLimits { room_bytes: TRIAL_BYTES, ..self.item_limits() };
+        let limits = ItemLimits { room_bytes: TRIAL_BYTES, ..self.limits };
         let terms = Terms { version: None, fields: Some(&shape.schema.fields), is_claim: false };
         let tried = shape.resolver.resolver().operate_on(
             state,

@@ -7,7 +7,7 @@ use core::iter::zip;
 use std::sync::Arc;
 
 use tombolo_causality::{Epoch, HybridTimestamp};
-use tombolo_datatypes::{ItemState, Operation, OperationError};
+use tombolo_datatypes::{ItemLimits, ItemState, Operation, OperationError};
 use tombolo_resolvers::{VisibleItem, WriteId};
 
 use super::batch::Unrecorded;
@@ -112,12 +112,10 @@ impl Leader {
         let removes_leaves = |(item, state): (&ItemCommand, Option<&ItemState>)| {
             state.is_some_and(|state| item.operation.removes_leaves_of(state))
         };
-        if items.len() > 1
-            && zip(&items, states.iter().copied()).any(removes_leaves)
-            && let Some(limits) = self.item_limits().with_short_removals()
-        {
+        if items.len() > 1 && zip(&items, states.iter().copied()).any(removes_leaves) {
             return match self.fitting_entries(items.clone(), command, states) {
                 Err(WriteRefusal::Operation(OperationError::TooLarge { .. })) => {
+                    let limits = self.limits.with_short_removals();
                     self.scratch().with_limits(limits).fitting_entries(items, command, states)
                 }
                 entries => entries,
@@ -202,9 +200,6 @@ impl Leader {
         let table = self.catalog().by_id(&first.item.table).ok_or(WriteRefusal::NoSuchTable)?;
         let epoch = Epoch { reign: table.reign.epoch, claim: command.claim };
         let committed = self.committed_seq(table, command);
-        if command.request.is_some() {
-            self.check_recordable(&entries)?;
-        }
         let recorded =
             command.request.map(|it| (it, entries.iter().map(PreparedEntry::bytes).sum()));
 
@@ -247,12 +242,12 @@ impl Leader {
 
     /// Returns the size up to which every region accepts a change, whatever its item limit.
     pub(super) fn change_bytes_max(&self) -> usize {
-        self.limits.without_large_items().change_bytes_max
+        ItemLimits::CHANGE_VALUES_MAX * self.limits.value_bytes_max
     }
 
     /// Returns the size of a change of Redis commands. Several keys get the room that one key has.
     pub(super) fn drafted_bytes_max(&self) -> usize {
-        self.item_limits().change_bytes_max.max(ALWAYS_FITTING_BYTES) + RENAMING_BYTES
+        self.limits.change_bytes_max.max(ALWAYS_FITTING_BYTES) + RENAMING_BYTES
     }
 
     /// Returns the sequence up to which this home's writes are committed, if `command` writes `table` tentatively.
@@ -261,8 +256,7 @@ impl Leader {
         table: &TableDefinition,
         command: &WriteCommand,
     ) -> Option<u64> {
-        let is_tentative = table.reign.holder.is_some_and(|holder| holder.survives_failover)
-            && self.catalog().gate().allows(Tentative::PROTOCOL_MIN);
+        let is_tentative = table.reign.holder.is_some_and(|holder| holder.survives_failover);
         let point = command.commit_point.filter(|_| is_tentative)?;
         // The write builds on collected tombstones, so no undo log may hold them as tentative.
         Some(point.seq.max(self.applier.horizon().get(&self.replica)))

@@ -121,7 +121,6 @@ impl From<&WriteRefusal> for ErrorCode {
             R::TooManyTables => Self::TooManyTables,
             R::VersionMismatch | R::MembersChanged => Self::VersionMismatch,
             R::IdempotencyKeyReused => Self::IdempotencyKeyReused,
-            R::TooManyIdempotencyKeys { .. } => Self::TooManyIdempotencyKeys,
             R::MemberExists => Self::MemberExists,
             R::NoSuchMember => Self::NoSuchMember,
             R::TooManyMembers => Self::TooManyMembers,
@@ -169,7 +168,6 @@ impl From<&OperationError> for ErrorCode {
             | E::TextTooLarge { .. }
             | E::TooLarge { .. }
             | E::ExpiredTooLarge => Self::ValueTooLarge,
-            E::GrowthNeedsUpgrade { .. } => Self::UpgradeNeeded,
             E::Immutable => Self::Immutable,
             E::TooManySiblings { .. } | E::TooManyReplaced { .. } | E::SiblingsTooLong { .. } => {
                 Self::TooManySiblings

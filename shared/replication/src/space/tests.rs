@@ -193,19 +193,6 @@ fn an_invalid_goal_is_refused() {
 }
 
 #[test]
-fn no_space_enters_the_log_before_every_member_reads_it() {
-    let mut cluster = ListedCluster::new();
-    let command = CatalogCommand::Space(Box::new(cluster.put_command("s", goal("a"))));
-    cluster.catalog.upgrade(4);
-    assert_eq!(
-        cluster.draft(command.clone()),
-        Err(WriteRefusal::UpgradeNeeded { protocol_min: 5 })
-    );
-    cluster.catalog.upgrade(5);
-    assert!(matches!(cluster.draft(command), Ok(CatalogDraft::Change(_))));
-}
-
-#[test]
 fn a_region_that_a_space_needs_leaves_the_cluster_only_as_lost() {
     let mut cluster = ListedCluster::with(witnessed("a b c", "d"));
     cluster.put("s", goal("a b")).unwrap();

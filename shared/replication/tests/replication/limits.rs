@@ -7,7 +7,9 @@ use tombolo_datatypes::{
     CellEntry, DataType, Delta, Element, ItemLimits, ItemState, JsonText, Live, Operation,
     OperationError, RegisterState, TypeState, WriteId,
 };
-use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
+use tombolo_replication::idempotency::{
+    IdempotencyKeyHash, IdempotentRequest, RecordedBody, RequestHash,
+};
 use tombolo_replication::leader::{Applier, ItemCommand, Leader, WriteCommand, WriteRefusal};
 use tombolo_replication::{
     Catalog, Consistency, ItemKey, Key, Strategy, Streams, TableId, TableName, TableShape,
@@ -119,46 +121,37 @@ fn the_recorded_response_for_a_large_set_is_bounded() {
             request,
             ..WriteCommand::from(ItemCommand::new(item.clone(), operation))
         };
-        leader.decide(1_000, command, &[Some(&state)]).map(|_| ())
+        leader.decide(1_000, command, &[Some(&state)]).unwrap().change.idempotency
     };
     let idempotent =
         IdempotentRequest { key: IdempotencyKeyHash([1; 16]), hash: RequestHash([1; 16]) };
-    assert_eq!(
-        remove(Some(idempotent.into())),
-        Err(OperationError::ItemTooLarge { bytes_max }.into())
-    );
-    assert_eq!(remove(None), Ok(()));
+    let record = remove(Some(idempotent.into())).unwrap();
+    assert_eq!(record.response.body, RecordedBody::Omitted { conflicts: 0 });
 }
 
 #[test]
-fn a_set_outgrows_a_value_once_all_members_carry_large_items() {
+fn a_set_outgrows_a_value_up_to_the_limit_of_an_item() {
     // Each element counts 28 bytes.
-    for (protocol, bytes_max, elements_max) in [(0, 280, 10), (4, 2_800, 100)] {
-        let mut catalog = Catalog::default();
-        catalog.upgrade(protocol);
-        let applier = Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, catalog);
-        let limits =
-            ItemLimits { value_bytes_max: 280, item_bytes_max: 2_800, ..ItemLimits::default() };
-        let mut leader = Leader::resume(replica(1), applier).with_limits(limits);
-        let set = TableShape { data_type: DataType::Set, ..register(ResolverKind::AddWins) };
-        let table = TableId(leader.define(1_000, &name(0), &set).unwrap().unwrap().dot);
-        let item = ItemKey { table, key: Key::new("k").unwrap() };
-        let mut state = Arc::new(ItemState::new(DataType::Set));
-        let mut write = |operation| {
-            let command = ItemCommand::new(item.clone(), operation);
-            state = leader.decide(1_000, command, &[Some(&state)])?.items.remove(0).state;
-            Ok::<_, WriteRefusal>(())
-        };
-        let add = |nth: i64| {
-            let added = vec![Element::new(&JsonText::from(1_000 + nth)).unwrap()];
-            Operation::Elements { added, removed: Vec::new() }
-        };
-        (0..elements_max).try_for_each(|nth| write(add(nth))).unwrap();
-        assert_eq!(
-            write(add(elements_max)),
-            Err(OperationError::ItemTooLarge { bytes_max }.into())
-        );
-        assert_eq!(write(add(0)), Ok(()), "the set does not grow");
-        assert_eq!(write(Operation::Delete), Ok(()));
-    }
+    let bytes_max = 2_800;
+    let elements_max = 100;
+    let limits =
+        ItemLimits { value_bytes_max: 280, item_bytes_max: bytes_max, ..ItemLimits::default() };
+    let mut leader = leader(VersionVector::new()).with_limits(limits);
+    let set = TableShape { data_type: DataType::Set, ..register(ResolverKind::AddWins) };
+    let table = TableId(leader.define(1_000, &name(0), &set).unwrap().unwrap().dot);
+    let item = ItemKey { table, key: Key::new("k").unwrap() };
+    let mut state = Arc::new(ItemState::new(DataType::Set));
+    let mut write = |operation| {
+        let command = ItemCommand::new(item.clone(), operation);
+        state = leader.decide(1_000, command, &[Some(&state)])?.items.remove(0).state;
+        Ok::<_, WriteRefusal>(())
+    };
+    let add = |nth: i64| {
+        let added = vec![Element::new(&JsonText::from(1_000 + nth)).unwrap()];
+        Operation::Elements { added, removed: Vec::new() }
+    };
+    (0..elements_max).try_for_each(|nth| write(add(nth))).unwrap();
+    assert_eq!(write(add(elements_max)), Err(OperationError::ItemTooLarge { bytes_max }.into()));
+    assert_eq!(write(add(0)), Ok(()), "the set does not grow");
+    assert_eq!(write(Operation::Delete), Ok(()));
 }

@@ -121,7 +121,10 @@ pub(crate) fn region(n: usize, data_type: DataType, kind: ResolverKind) -> Regio
         snapshots: Vec::new(),
         choices: BTreeMap::new(),
         // One region lists the removals from a Redis key, and the others clear it.
-        limits: ItemLimits { removal_bytes_max: (n != 0).then_some(0), ..ItemLimits::default() },
+        limits: ItemLimits {
+            removal_bytes_max: if n == 0 { usize::MAX } else { 0 },
+            ..ItemLimits::default()
+        },
         fields: documents::FIELDS.clone(),
         kind,
     }

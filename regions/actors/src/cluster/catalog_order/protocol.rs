@@ -1,9 +1,11 @@
 //! A call waits here until the gate allows it. The catalog records a protocol once all members and witnesses
 //! read it.
 //!
-//! Every region that has heard all of them proposes the newest protocol that they share. Members of protocol 5
-//! with a witness of protocol 4 thus record 4, and 5 after the witness's upgrade. A record holds while one of
+//! Every region that has heard all of them proposes the newest protocol that they share. Members of protocol 7
+//! with a witness of protocol 6 thus record 6, and 7 after the witness's upgrade. A record holds while one of
 //! them is down, and after restarts.
+//!
+//! The oldest protocol is recorded too, although this release's gate allows it anyway. Earlier releases wait for that record.
 
 use core::time::Duration;
 
@@ -53,7 +55,7 @@ impl CatalogOrder {
         if is_new || self.due_protocol().is_some() {
             let is_expected = || {
                 let protocol = newest_common(&self.protocols());
-                !self.membership.gate().allows(protocol) && self.check_membership().is_ok()
+                needs_record(self.recorded_protocol(), protocol) && self.check_membership().is_ok()
             };
             self.until_none(|| is_expected().then_some(()), self.wait / 2).await.ok();
         }
@@ -90,8 +92,12 @@ impl CatalogOrder {
         self.speaking(|protocol| protocol.is_some_and(|protocol| protocol < protocol_min))
     }
 
+    fn recorded_protocol(&self) -> u8 {
+        self.views.load().catalog().protocol()
+    }
+
     fn due_protocol(&self) -> Option<u8> {
-        protocol_to_record(self.membership.gate(), &self.protocols())
+        protocol_to_record(self.recorded_protocol(), &self.protocols())
     }
 
     /// Returns the peers and witnesses whose protocol passes `test`.
@@ -110,10 +116,14 @@ impl CatalogOrder {
 }
 
 /// Returns the newest protocol that all read, once all have been heard and unless the catalog has it.
-fn protocol_to_record(gate: Gate, others: &[(RegionId, Option<u8>)]) -> Option<u8> {
+fn protocol_to_record(recorded: u8, others: &[(RegionId, Option<u8>)]) -> Option<u8> {
     let has_heard_all = others.iter().all(|(_, protocol)| protocol.is_some());
     let protocol = newest_common(others);
-    (has_heard_all && !gate.allows(protocol)).then_some(protocol)
+    (has_heard_all && needs_record(recorded, protocol)).then_some(protocol)
+}
+
+fn needs_record(recorded: u8, protocol: u8) -> bool {
+    protocol > recorded && protocol >= Gate::FIRST_RECORDED
 }
 
 /// Returns the newest protocol that this region shares with all that it has heard.
@@ -123,29 +133,30 @@ fn newest_common(others: &[(RegionId, Option<u8>)]) -> u8 {
 
 #[cfg(test)]
 mod tests {
-    use tombolo_replication::Catalog;
-
     use super::*;
 
     fn to_record(recorded: u8, protocols: &[Option<u8>]) -> Option<u8> {
-        let mut catalog = Catalog::default();
-        catalog.upgrade(recorded);
         let regions = ["b", "c"].map(|name| RegionId::new(name).unwrap());
         let others: Vec<_> = regions.into_iter().zip(protocols.iter().copied()).collect();
-        protocol_to_record(catalog.gate(), &others)
+        protocol_to_record(recorded, &others)
     }
 
     #[test]
     fn the_newest_protocol_that_all_read_is_recorded() {
         assert_eq!(to_record(0, &[]), Some(NEWEST));
         assert_eq!(to_record(0, &[Some(NEWEST), Some(NEWEST)]), Some(NEWEST));
-        assert_eq!(to_record(0, &[Some(NEWEST), Some(4)]), Some(4));
+        for recorded in [0, 4] {
+            assert_eq!(
+                to_record(recorded, &[Some(NEWEST), Some(Gate::OLDEST)]),
+                Some(Gate::OLDEST)
+            );
+        }
         assert_eq!(to_record(4, &[Some(NEWEST), Some(NEWEST)]), Some(NEWEST));
     }
 
     #[test]
     fn no_protocol_is_recorded_twice() {
-        assert_eq!(to_record(4, &[Some(NEWEST), Some(4)]), None);
+        assert_eq!(to_record(Gate::OLDEST, &[Some(NEWEST), Some(Gate::OLDEST)]), None);
         assert_eq!(to_record(NEWEST, &[Some(NEWEST), Some(NEWEST)]), None);
     }
 

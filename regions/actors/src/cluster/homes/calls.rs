@@ -46,9 +46,7 @@ impl Homes {
         command: TableCommand,
         scope: ConfirmationScope,
     ) -> Result<TableAnswer, TableError> {
-        let table = self.replicas.views.load().catalog().by_name(command.name.as_str()).cloned();
-        let protocol_min = command.operation.protocol_min_on(table.as_deref());
-        self.tables.catalog_order.require(protocol_min).await?;
+        self.tables.catalog_order.require(command.operation.protocol_min()).await?;
         self.check_call(&command).await?;
         if scope == ConfirmationScope::Everywhere
             && let TableOperation::Reconfigure(change) = command.operation.clone()

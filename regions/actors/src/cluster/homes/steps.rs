@@ -1,12 +1,11 @@
 //! The steps of many tables share one agreed change, as far as its size allows.
 //!
-//! A group takes one step, which is never split. Until the catalog records protocol 4, each step is a change of its own.
+//! A group takes one step, which is never split.
 
 use std::collections::BTreeSet;
 
 use tombolo_agreement::CHANGE_BYTES_MAX;
 use tombolo_protocol::encode_definition;
-use tombolo_replication::Body;
 use tombolo_replication::leader::{CatalogCommand, ReignStep};
 
 use super::Homes;
@@ -32,7 +31,6 @@ impl Homes {
 
     fn batches(&self, steps: Vec<ReignStep>) -> Vec<Vec<ReignStep>> {
         let view = self.replicas.views.load();
-        let is_readable = view.catalog().gate().allows(Body::REDEFINE_MANY_PROTOCOL_MIN);
         let mut batches = Vec::<Vec<_>>::new();
         let mut room = 0;
         let mut groups = BTreeSet::new();
@@ -47,7 +45,7 @@ impl Homes {
                 |next| TABLE_OVERHEAD_BYTES + encode_definition(next).map_or(0, |it| it.len());
             let bytes = next.iter().flatten().map(size).sum();
             match batches.last_mut() {
-                Some(batch) if is_readable && bytes <= room => batch.push(step),
+                Some(batch) if bytes <= room => batch.push(step),
                 _ => {
                     batches.push(vec![step]);
                     room = DEFINITIONS_BYTES_MAX;

@@ -96,8 +96,7 @@ impl Homes {
         let view = replicas.views.load();
         let is_fenced = !answers.has_former(&reign);
         let voids = is_fenced
-            && table.reign.may_cut(takeover, answers.counted(&members), members.members().len())
-            && view.catalog().gate().allows(Cut::PROTOCOL_MIN);
+            && table.reign.may_cut(takeover, answers.counted(&members), members.members().len());
         if voids
             && answers.awaits_any(&members)
             && view.catalog().gate().allows(CommittedWrites::PROTOCOL_MIN)

@@ -60,7 +60,6 @@ impl Cluster<'_> {
     /// Agrees on `command`, and returns a list that shows it.
     async fn call_spaces(self, command: SpaceCommand) -> Result<Arc<Spaces>, TableError> {
         let order = &self.0.tables.catalog_order;
-        order.require(Spaces::PROTOCOL_MIN).await?;
         let agreed = order.agree_on_spaces(command).await;
         // A refused caller reads the list next, and must find the cause there.
         self.publish_spaces();

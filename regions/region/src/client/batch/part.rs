@@ -39,9 +39,6 @@ impl ClientCall<'_> {
         slicing: Slicing,
         deadline: Instant,
     ) -> Result<Routing<Vec<EntryResult>>, RequestError> {
-        if options.identity.is_some() {
-            self.require_records().await?;
-        }
         let mut results = Vec::new();
         let tables = self.by_table(writes, options, &mut results);
         let mut strategies = tables.iter().map(|entries| entries.table.shape.strategy);

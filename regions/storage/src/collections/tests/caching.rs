@@ -8,8 +8,12 @@ use crate::test_store::database::small_options;
 use crate::{Follower, Found, KeyRange};
 
 /// Stores hashes with these numbers of fields, and restarts with a cache for about 250 fields.
-fn stored<const N: usize>(protocol: u8, fields: [u32; N]) -> [(Fixture, [ItemKey; N]); 2] {
-    Fixture::both(protocol, TINY_PAGES).map(|mut store| {
+fn stored<const N: usize>(
+    written_with: OverlayOptions,
+    fields: [u32; N],
+) -> [(Fixture, [ItemKey; N]); 2] {
+    Fixture::both(written_with).map(|mut store| {
+        store.options = TINY_PAGES;
         let items = core::array::from_fn(|nth| store.item(DataType::Redis, &nth.to_string()));
         for (item, fields) in items.iter().zip(fields) {
             let bytes = store.edit(item, 0..fields, 0..0).loaded_bytes();
@@ -22,7 +26,7 @@ fn stored<const N: usize>(protocol: u8, fields: [u32; N]) -> [(Fixture, [ItemKey
 
 #[test]
 fn concurrent_readers_share_one_load_of_pages_or_of_a_long_row() {
-    for (store, [item]) in [4, 5].into_iter().flat_map(|protocol| stored(protocol, [100])) {
+    for (store, [item]) in [ONLY_ROWS, TINY_PAGES].into_iter().flat_map(|it| stored(it, [100])) {
         let view = store.region.view();
         let find = || view.snapshot.find(&item_bytes(&item)).unwrap().unwrap();
         assert!(matches!(find(), Found::Unloaded(_)));
@@ -38,7 +42,7 @@ fn concurrent_readers_share_one_load_of_pages_or_of_a_long_row() {
 
 #[test]
 fn the_least_recently_used_large_item_is_evicted_unless_it_is_pinned() {
-    for (store, [first, second, third]) in stored(5, [100; 3]) {
+    for (store, [first, second, third]) in stored(TINY_PAGES, [100; 3]) {
         let pin = store.region.view().snapshot.collections().pin(&item_bytes(&first), 0);
         let loads_after = |item| {
             store.get(item).unwrap();
@@ -54,7 +58,7 @@ fn the_least_recently_used_large_item_is_evicted_unless_it_is_pinned() {
 
 #[test]
 fn an_overdraft_evicts_each_idle_item_once_and_none_in_use() {
-    for (store, [idle, read, pinned]) in stored(5, [50; 3]) {
+    for (store, [idle, read, pinned]) in stored(TINY_PAGES, [50; 3]) {
         let view = store.region.view();
         let loads_after = |item| {
             store.get(item).unwrap();
@@ -77,7 +81,7 @@ fn an_overdraft_evicts_each_idle_item_once_and_none_in_use() {
 
 #[test]
 fn an_item_larger_than_the_cache_stays_beside_small_ones() {
-    for (store, [small, huge]) in stored(5, [20, 400]) {
+    for (store, [small, huge]) in stored(TINY_PAGES, [20, 400]) {
         for item in [&small, &huge, &small, &huge, &small] {
             store.get(item).unwrap();
         }
@@ -87,7 +91,7 @@ fn an_item_larger_than_the_cache_stays_beside_small_ones() {
 
 #[test]
 fn a_scan_does_not_evict_the_item_that_clients_use() {
-    for (store, [hot, ..]) in stored(5, [100; 4]) {
+    for (store, [hot, ..]) in stored(TINY_PAGES, [100; 4]) {
         store.get(&hot).unwrap();
         let view = store.region.view();
         assert_eq!(view.scan(&hot.table, &KeyRange::all()).unwrap().map(Result::unwrap).count(), 4);
@@ -98,7 +102,7 @@ fn a_scan_does_not_evict_the_item_that_clients_use() {
 
 #[test]
 fn an_old_view_keeps_its_state_in_the_cache_until_it_is_dropped() {
-    for (mut store, [item]) in stored(5, [100]) {
+    for (mut store, [item]) in stored(TINY_PAGES, [100]) {
         let old_state = store.edit(&item, 0..1, 0..0);
         store.store();
         let old_view = store.region.view();
@@ -116,7 +120,7 @@ fn an_old_view_keeps_its_state_in_the_cache_until_it_is_dropped() {
 
 #[test]
 fn a_follower_does_not_load_an_item_again_after_a_commit() {
-    let [_, (mut store, [item])] = stored(5, [100]);
+    let [_, (mut store, [item])] = stored(TINY_PAGES, [100]);
     let database = store.database.clone().unwrap();
     let lease = take_over(&database);
     store.region = TestStore::leased(&lease, TINY_PAGES);
@@ -138,7 +142,7 @@ fn a_follower_does_not_load_an_item_again_after_a_commit() {
 fn the_caches_of_a_pool_share_one_size() {
     let pool = crate::CachePool::default();
     let [(one, [a, b]), (other, [c, d])] = [(); 2].map(|()| {
-        let [(store, items), _] = stored(5, [100; 2]);
+        let [(store, items), _] = stored(TINY_PAGES, [100; 2]);
         let options =
             crate::StoreOptions { cache_pool: pool.clone(), ..small_options(store.options) };
         let (disk, directory) = store.region.close();

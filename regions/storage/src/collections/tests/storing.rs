@@ -36,9 +36,7 @@ fn every_view_of_paged_items_equals_their_whole_states() {
     let steps = vec((0..12, 0..4_usize, 0..40_u32, 1..30_u32), 30);
     let outcome =
         TestRunner::new(config).run(&(bounds, steps), |(collections_bytes_max, steps)| {
-            for mut store in
-                Fixture::both(5, OverlayOptions { collections_bytes_max, ..TINY_PAGES })
-            {
+            for mut store in Fixture::both(OverlayOptions { collections_bytes_max, ..TINY_PAGES }) {
                 let mut expected = BTreeMap::new();
                 let mut views = Vec::new();
                 for (step, &(choice, table, start, count)) in steps.iter().enumerate() {
@@ -89,13 +87,13 @@ fn every_view_of_paged_items_equals_their_whole_states() {
 }
 
 #[test]
-fn a_row_gets_pages_at_its_first_write_under_protocol_5_and_loses_them_when_it_shrinks() {
-    for mut store in Fixture::both(4, TINY_PAGES) {
+fn a_long_row_gets_pages_at_its_next_write_and_loses_them_when_it_shrinks() {
+    for mut store in Fixture::both(ONLY_ROWS) {
         let item = store.item(DataType::Redis, &"k".repeat(512));
         store.edit(&item, 0..100, 0..0);
         store.store();
-        store.region.upgrade_to(5);
-        store.store();
+        store.options = TINY_PAGES;
+        store = store.restart();
         assert_eq!(store.count("pages"), 0);
         let bytes = store.edit(&item, 0..1, 0..0).loaded_bytes();
         store.store();
@@ -116,7 +114,7 @@ fn a_row_gets_pages_at_its_first_write_under_protocol_5_and_loses_them_when_it_s
 #[test]
 fn a_crash_between_chunks_leaves_the_pages_of_the_last_commit() {
     for calls in (0..8).map(|power| 1 << power) {
-        let [mut store, _] = Fixture::both(5, TINY_PAGES);
+        let [mut store, _] = Fixture::both(TINY_PAGES);
         let item = store.item(DataType::Redis, "k");
         let before = store.edit(&item, 0..20, 0..0);
         store.store();
@@ -142,7 +140,7 @@ fn a_crash_between_chunks_leaves_the_pages_of_the_last_commit() {
 
 #[test]
 fn a_sweep_loads_an_item_once_for_its_tombstones_and_never_for_its_deadline() {
-    for mut store in Fixture::both(5, TINY_PAGES) {
+    for mut store in Fixture::both(TINY_PAGES) {
         let expiring = store.item(DataType::Set, "expiring");
         let fill = edit(Arc::new(ItemState::new(DataType::Set)), &(0..40).collect::<Vec<_>>(), &[]);
         store.region.submit(ItemCommand { ttl: Ttl::After(5), ..ItemCommand::new(expiring, fill) });
@@ -170,7 +168,7 @@ fn a_sweep_loads_an_item_once_for_its_tombstones_and_never_for_its_deadline() {
 
 #[test]
 fn an_index_follows_a_paged_item() {
-    for mut store in Fixture::both(5, TINY_PAGES) {
+    for mut store in Fixture::both(TINY_PAGES) {
         let item = store.item(DataType::Document, "k");
         store.edit(&item, 0..40, 0..0);
         store.store();
@@ -186,7 +184,7 @@ fn an_index_follows_a_paged_item() {
 
 #[test]
 fn a_backup_of_paged_items_restores_on_both_engines() {
-    for mut store in Fixture::both(5, TINY_PAGES) {
+    for mut store in Fixture::both(TINY_PAGES) {
         let mut expected = BTreeMap::new();
         for data_type in [DataType::Redis, DataType::Register] {
             let item = store.item(data_type, "k");

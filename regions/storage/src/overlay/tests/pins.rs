@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use tombolo_datatypes::{DataType, ItemState, Operation};
 use tombolo_memory::{HeldItemsLimits, MemoryBudget, Purpose};
-use tombolo_protocol::StoredHead;
-use tombolo_replication::{Catalog, ItemKey};
+use tombolo_replication::ItemKey;
 
 use super::large_items::add;
 use crate::test_store::{NEVER_SEALS, TestStore, item, open};
@@ -20,10 +19,6 @@ const TINY_CACHE: OverlayOptions =
 /// Returns a store whose sets are only on disk.
 fn with_sets<const N: usize>(elements: u32, options: OverlayOptions) -> (TestStore, [ItemKey; N]) {
     let mut store = TestStore::new(NEVER_SEALS);
-    let mut catalog = Catalog::clone(store.leader.catalog());
-    catalog.upgrade(StoredHead::PROTOCOL_MIN);
-    store.leader.replace_catalog(Arc::new(catalog));
-    store.overlay.stage_catalog(store.leader.catalog()).unwrap();
     let table = store.define("sets", DataType::Set);
     let sets = core::array::from_fn(|nth| item(table, &nth.to_string()));
     for set in &sets {

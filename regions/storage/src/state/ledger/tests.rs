@@ -9,7 +9,6 @@ use tombolo_replication::idempotency::{
     IdempotencyRecord, IdempotentRequest, LedgerLimits, LedgerUse, RecordedBody, RecordedResponse,
     RequestHash,
 };
-use tombolo_replication::leader::WriteRefusal;
 
 use super::*;
 use crate::database::MemoryDatabase;
@@ -154,22 +153,6 @@ fn the_index_keeps_its_size_while_keys_come_and_go() {
     let index_bytes: Vec<_> = index_bytes.collect();
     assert!(index_bytes[11] < 2 * index_bytes[2], "{index_bytes:?}");
     assert!(region.view().ledger_use().records <= 1_000);
-}
-
-#[test]
-fn the_old_bound_refuses_new_keys_until_all_members_keep_them_on_disk() {
-    let mut region = TestStore::new(SEALS_OFTEN);
-    add_plain(&mut region, 0..10);
-    run_until(&mut region, Duration::from_hours(1));
-    region.overlay.set_uptime(Duration::from_hours(2));
-    let mut answer = |nth| {
-        let mut lookup = region.overlay.look_up(&request(nth).into()).unwrap();
-        lookup.limits.bytes_max = 3_500;
-        region.leader.repeated(&request(nth).into(), &lookup).map(|record| record.is_some())
-    };
-    let retry_after_ms = 23 * 3_600_000;
-    assert_eq!(answer(10), Err(WriteRefusal::TooManyIdempotencyKeys { retry_after_ms }));
-    assert_eq!(answer(9), Ok(true));
 }
 
 #[test]

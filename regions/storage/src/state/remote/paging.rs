@@ -70,8 +70,7 @@ mod tests {
     #[test]
     fn pages_that_a_crash_leaves_without_a_head_are_removed_or_replaced() {
         let indexes = Indexes::default();
-        let mut catalog = Catalog::default();
-        catalog.upgrade(5);
+        let catalog = Catalog::default();
         for rewritten in [None, Some(register(1_000))] {
             let database = Arc::new(MemoryDatabase::default());
             let open = || {
@@ -84,7 +83,7 @@ mod tests {
                 .unwrap()
             };
             let mut state = open();
-            let mut pending = PendingCommit::new(&indexes, catalog.gate());
+            let mut pending = PendingCommit::new(&indexes);
             pending.replace(&state.latest, KEY, &[], Some(&register(3_000))).unwrap();
             let write = pending.paged.pop().unwrap();
             state.write_pages(&mut pending, write).unwrap();

@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::{encode_row, row_is_contested, row_is_head, row_is_tentative};
-use tombolo_replication::Gate;
 
 use super::{KeySection, RemoteSnapshot};
 use crate::StorageError;
@@ -24,7 +23,6 @@ pub(super) struct PendingCommit<'a> {
     pub(super) edits: Edits<'a>,
     /// The items whose pages and heads are not among the entries yet.
     pub(super) paged: Vec<PagedWrite>,
-    gate: Gate,
 }
 
 pub(super) struct PagedWrite {
@@ -33,19 +31,18 @@ pub(super) struct PagedWrite {
 }
 
 impl<'a> PendingCommit<'a> {
-    pub(super) fn new(indexes: &'a Indexes, gate: Gate) -> Self {
+    pub(super) fn new(indexes: &'a Indexes) -> Self {
         Self {
             entries: BTreeMap::new(),
             cleared: Vec::new(),
             edits: Edits::new(indexes),
             paged: Vec::new(),
-            gate,
         }
     }
 
     /// Begins another commit under the same catalog.
     pub(super) fn sibling(&self) -> Self {
-        Self::new(self.edits.indexes, self.gate)
+        Self::new(self.edits.indexes)
     }
 
     pub(super) fn set(&mut self, section: KeySection, key: &[u8], value: Option<Vec<u8>>) {
@@ -73,7 +70,7 @@ impl<'a> PendingCommit<'a> {
         });
         let cache = snapshot.cache();
         let had_pages = row_is_head(before);
-        if let Some(state) = after.filter(|state| cache.needs_pages(state, self.gate)) {
+        if let Some(state) = after.filter(|state| cache.needs_pages(state)) {
             self.edits.add_size(key, state.loaded_bytes(), IndexEdit::Insert);
             let writer = PageWriter::new(cache, key, before, state);
             self.paged.push(PagedWrite { writer, had_pages });

@@ -69,7 +69,7 @@ impl RemoteState {
         for part in
             [Self::remove_garbage, Self::remove_expired, Self::build, Self::collect_tombstones]
         {
-            let mut pending = PendingCommit::new(&indexes, catalog.gate());
+            let mut pending = PendingCommit::new(&indexes);
             collected += part(self, &mut pending, Slice { catalog, keys, bytes })?;
             self.commit(pending)?;
         }

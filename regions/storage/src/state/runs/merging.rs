@@ -9,7 +9,6 @@
 use core::ops::Bound;
 
 use redb::{ReadableTable, ReadableTableMetadata, Table, WriteTransaction};
-use tombolo_replication::Catalog;
 use tombolo_replication::index::Direction;
 
 use super::{Bytes, RUNS, RowTables, scan_all};
@@ -17,9 +16,6 @@ use crate::StorageError;
 use crate::layer::Layer;
 use crate::state::rows::PAGE_BYTES;
 use crate::state::{StateDatabase, StateSnapshot, StateSource as _};
-
-/// Earlier releases know no runs, and refuse a state file whose catalog has recorded this protocol.
-const PROTOCOL_MIN: u8 = 4;
 
 /// Rows gather until there is one for this many of the main table. More would save few page writes.
 const MAIN_ROWS_PER_ROW: u64 = 3;
@@ -37,13 +33,7 @@ pub(in crate::state) struct RunPlan {
 
 impl RunPlan {
     /// Plans the commit of a layer of `rows` rows.
-    pub(in crate::state) fn new(
-        snapshot: &StateSnapshot,
-        catalog: &Catalog,
-        rows: usize,
-        runs_max: usize,
-    ) -> Self {
-        let runs_max = if catalog.gate().allows(PROTOCOL_MIN) { runs_max } else { 0 };
+    pub(in crate::state) fn new(snapshot: &StateSnapshot, rows: usize, runs_max: usize) -> Self {
         let main_rows = if snapshot.exceeds_cache { snapshot.main_rows } else { 0 };
         let layers = main_rows.checked_div(MAIN_ROWS_PER_ROW * rows as u64);
         Self { layers: layers.map(|layers| layers.min(runs_max as u64).max(1)), runs_max }

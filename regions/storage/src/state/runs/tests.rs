@@ -23,11 +23,8 @@ struct Large {
 }
 
 impl Large {
-    fn new(has_protocol: bool) -> Self {
+    fn new() -> Self {
         let mut region = TestStore::new(NEVER_SEALS);
-        if has_protocol {
-            region.record_protocol();
-        }
         let table = region.define("notes", DataType::Register);
         let mut large = Self { region, table, expected: BTreeMap::new(), writes: 0 };
         large.write_layer(0..ITEMS);
@@ -85,7 +82,7 @@ impl Large {
 
 #[test]
 fn runs_stay_within_their_limit_and_survive_reopening() {
-    let mut large = Large::new(true);
+    let mut large = Large::new();
     let mut most = 0;
     for _ in 0..12 {
         large.scatter(1);
@@ -113,7 +110,7 @@ fn written_bytes() -> u64 {
 fn a_layer_of_a_large_file_writes_the_map_of_free_pages_once() {
     const FILE_BYTES: u64 = 128 << 30;
     const MAP_BYTES: u64 = FILE_BYTES / 2_900;
-    let mut large = Large::new(true);
+    let mut large = Large::new();
     large.scatter(RUNS);
     let mut large = large.extend_file(FILE_BYTES);
     for _ in 0..3 {
@@ -128,22 +125,15 @@ fn a_layer_of_a_large_file_writes_the_map_of_free_pages_once() {
 }
 
 #[test]
-fn a_file_that_an_earlier_release_may_open_has_no_runs() {
-    let mut large = Large::new(false);
-    large.scatter(3);
-    assert_eq!(large.runs(), 0);
-}
-
-#[test]
 fn a_sorted_load_needs_no_runs() {
-    let mut large = Large::new(true);
+    let mut large = Large::new();
     large.write_layer(ITEMS..ITEMS + 100);
     assert_eq!(large.runs(), 0);
 }
 
 #[test]
 fn a_dense_layer_replaces_the_rows_of_runs_and_merges_the_rest() {
-    let mut large = Large::new(true);
+    let mut large = Large::new();
     large.scatter(3);
     assert!(large.runs() > 0);
     large.write_layer((0..ITEMS).step_by(2));
@@ -153,7 +143,7 @@ fn a_dense_layer_replaces_the_rows_of_runs_and_merges_the_rest() {
 
 #[test]
 fn a_collected_item_does_not_return_from_an_older_run() {
-    let mut large = Large::new(true);
+    let mut large = Large::new();
     large.write_layer(1_900..2_000);
     let deleted = large.item(1_999);
     large.region.operate(&deleted, Operation::Delete);
@@ -168,7 +158,7 @@ fn a_collected_item_does_not_return_from_an_older_run() {
 
 #[test]
 fn the_lists_are_exact_for_rows_in_runs() {
-    let mut large = Large::new(true);
+    let mut large = Large::new();
     large.write_layer(1_900..2_000);
     large.region.set_index("notes", &[""]);
     large.region.commit_and_install();
@@ -186,7 +176,7 @@ fn the_lists_are_exact_for_rows_in_runs() {
 
 #[test]
 fn a_compaction_keeps_the_runs_of_the_tables_that_are_left() {
-    let mut large = Large::new(true);
+    let mut large = Large::new();
     large.scatter(2);
     large.table = large.region.define("kept", DataType::Register);
     large.expected.clear();
@@ -203,7 +193,7 @@ fn a_compaction_keeps_the_runs_of_the_tables_that_are_left() {
 
 #[test]
 fn a_prefetched_row_serves_only_until_its_item_is_written() {
-    let mut large = Large::new(true);
+    let mut large = Large::new();
     large.region =
         large.region.reopen(crate::OverlayOptions { recent_bytes_max: 0, ..NEVER_SEALS });
     let item = large.item(7);
@@ -219,8 +209,7 @@ fn a_prefetched_row_serves_only_until_its_item_is_written() {
 
 #[test]
 fn an_item_moves_from_a_run_into_pages_and_back() {
-    let mut large = Large::new(true);
-    large.region.upgrade_to(5);
+    let mut large = Large::new();
     let item = large.item(7);
     let others = || (0..ITEMS).step_by(20);
     large.write_layer(others().chain([7]));

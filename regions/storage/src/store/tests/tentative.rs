@@ -32,10 +32,6 @@ impl Home {
     }
 
     fn on(mut region: TestStore, data_type: DataType, resolver: ResolverKind) -> Self {
-        let mut catalog = Catalog::default();
-        catalog.upgrade(4);
-        region.leader.replace_catalog(Arc::new(catalog));
-        region.overlay.stage_catalog(region.leader.catalog()).unwrap();
         let own = region.leader.replica();
         let led = LeaderFollower {
             home: own.region,

@@ -78,7 +78,6 @@ pub(crate) async fn answer(
         return Err(Problem::TooManyEntries { max: ENTRIES_MAX });
     }
     access.admit_entries(request, lines.len())?;
-    request.client(cx, &body).require_import().await?;
     let (shape, table) = if let Some(definition) = dry_run {
         (shape_of_dry_run(cx, request, &name, &definition)?, None)
     } else {

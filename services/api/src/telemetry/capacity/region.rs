@@ -2,7 +2,6 @@
 
 use tombolo_region::{AUDIT_QUEUE_MAX, Region};
 use tombolo_replication::access::TokenSet;
-use tombolo_replication::idempotency::keys_are_on_disk;
 use tombolo_replication::{Catalog, Exceptions, INDEXES_MAX, Membership, Reign, Streams};
 use tombolo_storage::Overlay;
 use tombolo_storage::database::TransactionIds;
@@ -24,7 +23,6 @@ pub(super) fn resources(region: &Region) -> impl Iterator<Item = Resource> {
 fn storage(region: &Region) -> Vec<Resource> {
     let settings = region.settings();
     let view = region.data().view();
-    let key_bytes = if keys_are_on_disk(view.catalog()) { 0 } else { view.ledger_use().bytes };
     vec![
         Resource::bytes(
             JOURNAL,
@@ -36,6 +34,7 @@ fn storage(region: &Region) -> Vec<Resource> {
         .set_by("journal.journal_bytes_max")
         .fills(Fills::WithTime)
         .at(region.maintenance().journal().retained_bytes(), settings.journal.journal_bytes_max),
+        // The keys are on disk, so this stays empty. Dashboards and alerts may name it.
         Resource::bytes(
             "idempotency_keys",
             "idempotency keys during an upgrade",
@@ -44,7 +43,7 @@ fn storage(region: &Region) -> Vec<Resource> {
         )
         .set_by("requests.idempotency_bytes_max")
         .fills(Fills::WithTime)
-        .at(key_bytes, settings.requests.idempotency_bytes_max),
+        .at(0_usize, settings.requests.idempotency_bytes_max),
         Resource::bytes(
             "transfer_spool",
             "the disk for copying a region",

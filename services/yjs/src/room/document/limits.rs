@@ -8,10 +8,7 @@
 use actix_web::web::Bytes;
 use tombolo_region::memory::Account;
 use tombolo_replication::text_compaction::deleted_content;
-use tombolo_text::{
-    ALL_CONTENT_PROTOCOL_MIN, DeletedContent, Reduced, compact, is_read_by_older_regions,
-    without_deleted_content,
-};
+use tombolo_text::{DeletedContent, Reduced, compact, without_deleted_content};
 
 use super::{TextSource, slices, total_bytes};
 use crate::close::CloseCause;
@@ -48,18 +45,6 @@ impl TextSource {
             }
         });
         reduced.await?
-    }
-
-    /// Fails if a region of an earlier release could not read `update`.
-    pub(super) async fn check_readable(&self, update: Bytes) -> Result<(), CloseCause> {
-        let region = &self.rooms.region;
-        let is_upgraded = region.view().catalog().gate().allows(ALL_CONTENT_PROTOCOL_MIN);
-        if is_upgraded
-            || self.rooms.compute(update.len(), move || is_read_by_older_regions(&update)).await?
-        {
-            return Ok(());
-        }
-        Err(region.upgrade_needed(ALL_CONTENT_PROTOCOL_MIN).into())
     }
 
     /// Returns true if the item with `update` fits or shrinks at its next compaction, as when one image replaces another.

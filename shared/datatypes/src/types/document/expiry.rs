@@ -15,9 +15,6 @@ use super::{FieldKind, FieldWrite, Tree};
 use crate::{CellEntry, Delta, DeltaBody, Live, Path};
 
 impl Delta {
-    /// The first protocol that reads an expiry.
-    pub const EXPIRY_PROTOCOL_MIN: u8 = 5;
-
     /// Turns the deletion of an expired document into an expiry. The deletions of other types stay as they are.
     pub fn mark_as_expiry(&mut self) {
         if let DeltaBody::Document(delta) = &mut self.body
@@ -26,13 +23,6 @@ impl Delta {
         {
             tombstone.kind = FieldKind::Expiry;
         }
-    }
-
-    /// True if it leaves an expiry.
-    pub fn is_expiry(&self) -> bool {
-        let DeltaBody::Document(delta) = &self.body else { return false };
-        let mut writes = delta.touched.values().filter_map(|touch| touch.content.as_ref());
-        !delta.exists && writes.any(|write| write.kind == FieldKind::Expiry)
     }
 }
 

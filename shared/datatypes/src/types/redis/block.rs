@@ -121,9 +121,6 @@ fn parse_number(text: &str) -> Option<usize> {
 }
 
 impl Block {
-    /// The first protocol that reads a block.
-    pub const PROTOCOL_MIN: u8 = 5;
-
     /// The bytes of a string that one block of bits covers.
     pub const STRING_BYTES: usize = BlockKind::Bits.slots() / 8;
 

@@ -132,7 +132,7 @@ impl RedisState {
         {
             return Removal::default();
         }
-        let mut listed = self.list(spared, limits.removal_bytes_max.unwrap_or(usize::MAX));
+        let mut listed = self.list(spared, limits.removal_bytes_max);
         let room = limits.change_bytes_max.saturating_sub(limits.value_bytes_max);
         if listed.is_none() && (spared.bytes() > room || self.prefers_list(spared, limits)) {
             listed = self.list(spared, room);

@@ -60,9 +60,6 @@ impl Operation {
 }
 
 impl Delta {
-    /// The first protocol that reads an eviction.
-    pub const EVICTION_PROTOCOL_MIN: u8 = 5;
-
     /// The first protocol that reads an early expiry.
     pub const EARLY_EXPIRY_PROTOCOL_MIN: u8 = 6;
 

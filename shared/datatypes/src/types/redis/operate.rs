@@ -241,9 +241,6 @@ impl RedisState {
             }
             return Err(OperationError::CollectionTooLarge { bytes_max: redis_bytes_max });
         }
-        if limits.removal_bytes_max.is_none() && self.outgrows(item_bytes_max, touched, spared) {
-            return Err(OperationError::GrowthNeedsUpgrade { bytes_max: item_bytes_max });
-        }
         Ok(())
     }
 

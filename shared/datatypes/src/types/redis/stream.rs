@@ -25,18 +25,6 @@ pub use self::records::{
     GroupPosition, PendingEntry, StreamTotals, pack_fields, parse_number, unpack_fields,
 };
 use super::{Draft, Kind, RedisState};
-use crate::{Delta, DeltaBody};
-
-impl Delta {
-    /// The first protocol that reads a Redis stream.
-    pub const STREAM_PROTOCOL_MIN: u8 = 5;
-
-    /// True if the delta leaves its key as a Redis stream.
-    pub fn writes_stream(&self) -> bool {
-        let DeltaBody::Redis(delta) = &self.body else { return false };
-        delta.key.as_ref().is_some_and(|write| write.kind == Some(Kind::Stream))
-    }
-}
 
 impl Draft {
     /// Returns the ranks of a stream's section.

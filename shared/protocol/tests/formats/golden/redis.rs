@@ -89,7 +89,6 @@ fn changes_and_rows() {
     deltas.push(dismissal);
 
     let change = change_of(deltas);
-    assert_eq!(change.protocol_min(), 4);
     assert_eq!(decode_change(&golden(NAMES[0], &seal(change.clone()).unwrap().bytes)), Ok(change));
     assert_eq!(decode_row(&golden(NAMES[1], &encode_row(&state).unwrap())), Ok(state));
 }
@@ -97,7 +96,7 @@ fn changes_and_rows() {
 #[test]
 fn clearings() {
     let [mut state, mut hidden] = [DataType::Redis; 2].map(ItemState::new);
-    let limits = ItemLimits { removal_bytes_max: Some(0), ..ItemLimits::default() };
+    let limits = ItemLimits { removal_bytes_max: 0, ..ItemLimits::default() };
     let add = |draft: &mut Draft, kind, name| drop(draft.insert(kind, bytes(name), bytes("")));
     write(&mut hidden, eu(), &limits, &|draft| add(draft, Kind::Hash, "f"));
     write(&mut state, us(), &limits, &|draft| add(draft, Kind::Set, "a"));
@@ -111,14 +110,13 @@ fn clearings() {
     assert!(deltas.iter().all(Delta::clears_leaves));
     assert!(!deltas[2].references_only(|dot| dot.replica == us()));
     let change = change_of(deltas.to_vec());
-    assert_eq!(change.protocol_min(), 5);
     assert_eq!(decode_change(&golden(NAMES[3], &seal(change.clone()).unwrap().bytes)), Ok(change));
 }
 
 #[test]
 fn streams() {
     let mut state = ItemState::new(DataType::Redis);
-    let limits = ItemLimits { removal_bytes_max: Some(0), ..ItemLimits::default() };
+    let limits = ItemLimits { removal_bytes_max: 0, ..ItemLimits::default() };
     let [deleted, first, last] = [8, 9, 10].map(|ms| StreamId { ms, seq: 417 });
     let fields = pack_fields(&["f", ""].map(bytes));
     let group = b"a b\xff";
@@ -140,7 +138,6 @@ fn streams() {
             draft.insert(Kind::Stream, name, value);
         }
     });
-    assert_eq!(change_of(vec![addition.clone()]).protocol_min(), 5);
     let trim = write(&mut state, us(), &limits, &|draft| draft.remove_range(0..1));
     assert!(trim.clears_leaves());
     let change = change_of(vec![addition, trim]);
@@ -156,7 +153,7 @@ fn a_large_collection_fits_its_limit_and_its_row_and_deletion_fit_a_change() {
     let defaults = ItemLimits::default();
     let limits = ItemLimits {
         item_bytes_max: defaults.item_bytes_max / SCALE,
-        removal_bytes_max: None,
+        removal_bytes_max: usize::MAX,
         ..defaults
     };
     let bytes_max = defaults.change_bytes_max / SCALE;
@@ -204,7 +201,6 @@ fn blocks() {
     ];
     let change =
         change_of(edits.map(|edit| write(&mut state, us(), &ItemLimits::default(), edit)).to_vec());
-    assert_eq!(change.protocol_min(), 5);
     let sealed = seal(change.clone()).unwrap();
     assert_eq!(decode_change(&golden("change-redis-blocks", &sealed.bytes)), Ok(change));
     assert_eq!(decode_row(&golden("row-redis-blocks", &encode_row(&state).unwrap())), Ok(state));

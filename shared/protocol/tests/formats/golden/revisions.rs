@@ -44,7 +44,6 @@ fn changes_and_rows() {
     let keys = ["a", "b", "c", "d", "e"].map(|key| Key::new(key).unwrap());
     let items = keys.into_iter().zip(deltas).map(|(key, delta)| ItemDelta { table, key, delta });
     let change = change(8, Body::Items(items.collect()));
-    assert_eq!(change.protocol_min(), 4);
     let mut bytes = golden(NAMES[0], &seal(change.clone()).unwrap().bytes);
     assert_eq!(decode_change(&bytes), Ok(change));
 

@@ -25,7 +25,7 @@ fn run(state: &mut ItemState, commands: &str, by: &str) -> Vec<Change> {
             draft.delete();
         }
         let resolver = ResolverKind::Merge.resolver();
-        let limits = ItemLimits { removal_bytes_max: Some(0), ..ItemLimits::default() };
+        let limits = ItemLimits { removal_bytes_max: 0, ..ItemLimits::default() };
         let delta =
             resolver.operate(state, from(), draft.into_operation()?, None, &limits).unwrap();
         let change = change(state.context().get(&from()) + 1, &[], written(delta.ctx, delta.body));

@@ -42,19 +42,14 @@ fn lookup(records: &[LedgerRecord]) -> LedgerLookup {
         stored: 0,
         limits: LIMITS,
         used: records.iter().map(LedgerUse::of).sum(),
-        first_expiry_ms: 40,
     }
 }
 
 /// Answers a request with the hash 7, which has both keys.
-fn answer_under(catalog: &Catalog, records: &[LedgerRecord]) -> Answer {
+fn answer(records: &[LedgerRecord]) -> Answer {
     let legacy_key = Some(IdempotencyKeyHash([LEGACY; 16]));
     let identity = RequestIdentity { legacy_key, ..request(CURRENT, 7).into() };
-    lookup(records).recognize(&identity, catalog)
-}
-
-fn answer(records: &[LedgerRecord]) -> Answer {
-    answer_under(&Catalog::default(), records)
+    lookup(records).recognize(&identity, &Catalog::default())
 }
 
 fn assert_answers(winner: &LedgerRecord, loser: &LedgerRecord) {
@@ -101,15 +96,6 @@ fn the_later_record_wins_if_the_earlier_had_expired() {
 }
 
 #[test]
-fn the_ledger_is_full_only_while_a_member_keeps_it_in_memory() {
-    let others = [3, 4, 5].map(|key| stored(key, 7));
-    let mut catalog = Catalog::default();
-    catalog.upgrade(4);
-    assert_eq!(answer_under(&catalog, &others[..2]), Ok(None));
-    let full = Err(WriteRefusal::TooManyIdempotencyKeys { retry_after_ms: 40 });
-    assert_eq!(answer_under(&catalog, &others), full);
-    let with_legacy = [&others[..], &[stored(LEGACY, 7)]].concat();
-    assert_eq!(answer_under(&catalog, &with_legacy), Ok(Some(stored(LEGACY, 7).into())));
-    catalog.upgrade(5);
-    assert_eq!(answer_under(&catalog, &others), Ok(None));
+fn the_ledger_takes_new_keys_beyond_its_memory() {
+    assert_eq!(answer(&[3, 4, 5].map(|key| stored(key, 7))), Ok(None));
 }

@@ -1,4 +1,4 @@
-//! This file serves only clusters with a member of protocol 4 or 5. It goes with protocol 5, and so do its callers.
+//! This file serves only clusters with a member of protocol 5. It goes with that protocol, and so do its callers.
 //!
 //! Those members read no record of a term, so a leader cannot know who may hold a rival claim. Instead it rewrites
 //! the claim that it finds in its own term, as the accept phase of Paxos does. The rewrite also outranks a concurrent

@@ -21,10 +21,10 @@ struct Site {
 }
 
 fn sites(data_type: DataType) -> [Site; 3] {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     let defined = define(&mut a, "t", data_type);
     let item = ItemKey { table: TableId(defined.dot), key: Key::new("k").unwrap() };
-    [a, upgraded("b"), upgraded("c")].map(|mut leader| {
+    [a, leader("b"), leader("c")].map(|mut leader| {
         leader.apply(&defined, no_state).unwrap();
         let journal = vec![defined.clone()];
         Site { leader, item: item.clone(), state: None, journal, notes: Vec::new() }

@@ -104,7 +104,7 @@ fn sub_batches(
 
 #[test]
 fn two_attempts_that_alternate_between_slices_write_each_entry_once() {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     let mut states = States::new();
     let n = TableId(define(&mut a, "n", DataType::Counter).dot);
     let items = (0..7).map(|nth| command(n, &nth.to_string(), Operation::Increment(1)));
@@ -118,7 +118,7 @@ fn two_attempts_that_alternate_between_slices_write_each_entry_once() {
 
 #[test]
 fn a_slice_without_a_write_is_recorded_with_the_next_change() {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     let mut states = States::new();
     let n = TableId(define(&mut a, "n", DataType::Counter).dot);
     let add = |key| command(n, key, Operation::Increment(1));
@@ -139,7 +139,7 @@ fn a_slice_without_a_write_is_recorded_with_the_next_change() {
 
 #[test]
 fn a_slice_exceeds_a_turn_only_with_distinct_items_and_reads_each_once() {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     let n = TableId(define(&mut a, "n", DataType::Counter).dot);
     let limits = TurnLimits { slice: entries_per_slice(4).slice, ..entries_per_slice(2) };
     for (keys, slicing, entries, reads) in [
@@ -163,7 +163,7 @@ fn a_slice_exceeds_a_turn_only_with_distinct_items_and_reads_each_once() {
 #[test]
 fn a_transaction_stops_at_the_entry_that_passes_the_size_of_a_change() {
     let mut a =
-        upgraded("a").with_limits(ItemLimits { value_bytes_max: 1_000, ..ItemLimits::default() });
+        leader("a").with_limits(ItemLimits { value_bytes_max: 1_000, ..ItemLimits::default() });
     let t = TableId(define(&mut a, "t", DataType::Document).dot);
     let wide = put(&format!(r#"{{"{}":{{"a":1,"b":1,"c":1,"d":1,"e":1}}}}"#, "n".repeat(900)));
     // The last entry would be refused for another cause.
@@ -181,7 +181,7 @@ fn a_transaction_stops_at_the_entry_that_passes_the_size_of_a_change() {
 
 #[test]
 fn a_sub_batch_ends_before_a_key_that_it_has_written_and_a_repetition_follows_the_first_attempt() {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     let mut states = States::new();
     let n = TableId(define(&mut a, "n", DataType::Counter).dot);
     let add = |key| command(n, key, Operation::Increment(1));
@@ -210,7 +210,7 @@ fn a_sub_batch_ends_at_the_size_of_a_change() {
 
 #[test]
 fn an_entry_that_fills_a_change_may_follow_a_refusal() {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     let t = TableId(define(&mut a, "t", DataType::Register).dot);
     let large = put(&format!("\"{}\"", "x".repeat(8 << 20)));
     let write = batch([command(t, "none", Operation::Delete), command(t, "k", large)]);
@@ -219,7 +219,7 @@ fn an_entry_that_fills_a_change_may_follow_a_refusal() {
 
 #[test]
 fn a_batch_passes_the_term_of_a_claim_to_no_other_item() {
-    for (protocol, changes) in [(4, "w ww"), (crate::ClaimTerm::PROTOCOL_MIN, "www")] {
+    for (protocol, changes) in [(5, "w ww"), (crate::ClaimTerm::PROTOCOL_MIN, "www")] {
         let mut catalog = Catalog::default();
         catalog.upgrade(protocol);
         let mut a = leader("a");
@@ -237,7 +237,7 @@ fn a_batch_passes_the_term_of_a_claim_to_no_other_item() {
 
 #[test]
 fn an_expired_item_is_absent_for_a_check_and_is_deleted_before_a_write() {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     let mut states = States::new();
     let n = TableId(define(&mut a, "n", DataType::Counter).dot);
     let add = |key| command(n, key, Operation::Increment(1));

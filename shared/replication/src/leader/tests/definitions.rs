@@ -35,7 +35,7 @@ fn is_repetition(leader: &mut Leader, shape: TableShape) -> bool {
 
 #[test]
 fn the_first_definition_stays_a_repetition_through_every_change() {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     call(&mut a, TableOperation::Define(with(home_at("a")))).unwrap();
     call(&mut a, TableOperation::Alter(Some(Consistency::Session))).unwrap().unwrap();
     assert!(is_repetition(&mut a, with(home_at("a"))));
@@ -54,27 +54,36 @@ fn the_first_definition_stays_a_repetition_through_every_change() {
 }
 
 #[test]
-fn before_protocol_4_the_oldest_reign_tells_the_first_home() {
+fn without_a_record_the_oldest_reign_tells_the_first_home() {
     let mut a = leader("a");
     call(&mut a, TableOperation::Define(with(home_at("a")))).unwrap();
     let redundancy = Redundancy { copies: 3, members: 3 };
     let opening = Opening { replica: replica("a"), redundancy, deposed: [].into(), end: None };
     reconfigure(&mut a, Reconfiguration::Open(opening));
     reconfigure(&mut a, Reconfiguration::Home(region("b"), Takeover::Unplanned));
-    assert_eq!(a.catalog().by_name("t").unwrap().created_with, None);
+    // A change before protocol 4 left no record.
+    let table = TableDefinition::clone(a.catalog().by_name("t").unwrap());
+    let mut catalog = Catalog::default();
+    catalog.define(TableDefinition { created_with: None, ..table });
+    a.replace_catalog(Arc::new(catalog));
     let repeats = ["a", "b", "c"].map(|home| is_repetition(&mut a, with(home_at(home))));
     assert_eq!(repeats, [true, true, false]);
 }
 
 #[test]
-fn a_preset_is_remembered_from_protocol_4_on() {
-    for (mut a, stored) in
-        [(leader("a"), balanced(3).without_preset()), (upgraded("a"), balanced(3))]
-    {
-        call(&mut a, TableOperation::Define(with(balanced(3)))).unwrap();
-        assert_eq!(a.catalog().by_name("t").unwrap().shape.strategy, stored);
-        assert!(is_repetition(&mut a, with(balanced(3))));
-        assert!(is_repetition(&mut a, with(balanced(3).without_preset())));
-        assert_eq!(is_repetition(&mut a, with(balanced(5))), stored == balanced(3));
+fn a_preset_is_remembered() {
+    let mut a = leader("a");
+    call(&mut a, TableOperation::Define(with(balanced(3)))).unwrap();
+    assert_eq!(a.catalog().by_name("t").unwrap().shape.strategy, balanced(3));
+    for strategy in [balanced(3), balanced(3).without_preset(), balanced(5)] {
+        assert!(is_repetition(&mut a, with(strategy)));
     }
+}
+
+#[test]
+fn a_table_that_was_stored_without_its_preset_is_repeated_only_with_equal_quorums() {
+    let mut a = leader("a");
+    call(&mut a, TableOperation::Define(with(balanced(3).without_preset()))).unwrap();
+    assert!(is_repetition(&mut a, with(balanced(3))));
+    assert!(!is_repetition(&mut a, with(balanced(5))));
 }

@@ -20,10 +20,10 @@ struct Site {
 }
 
 fn sites(shape: &TableShape) -> [Site; 3] {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     let defined = a.define(1, &TableName::new("t").unwrap(), shape).unwrap().unwrap();
     let item = ItemKey { table: TableId(defined.dot), key: Key::new("k").unwrap() };
-    [a, upgraded("b"), upgraded("c")].map(|mut leader| {
+    [a, leader("b"), leader("c")].map(|mut leader| {
         leader.apply(&defined, no_state).unwrap();
         Site { leader, item: item.clone(), state: None, log: Vec::new() }
     })
@@ -165,16 +165,12 @@ fn a_registers_winner_keeps_its_own_deadline_and_its_loser_outlives_it() {
 }
 
 #[test]
-fn permanent_winners_and_older_members_refuse_a_lifetime() {
+fn permanent_winners_refuse_a_lifetime() {
     for resolver in [ResolverKind::FirstWriteWins, ResolverKind::Max, ResolverKind::Min] {
         let [mut a, ..] = sites(&TableShape { resolver, ..shape(DataType::Register) });
         let refused = a.write(1, put("1"), Ttl::After(1));
         assert_eq!(refused, Err(WriteRefusal::ExpiryUnsupported { kind: resolver.name() }));
     }
-    let mut old = leader("a");
-    let table = TableId(define(&mut old, "t", DataType::Register).dot);
-    let item = ItemCommand { ttl: Ttl::After(1), ..command(table, "k", put("1")) };
-    assert_eq!(old.decide(1, item, &[None]), Err(WriteRefusal::UpgradeNeeded { protocol_min: 4 }));
 }
 
 #[test]

@@ -54,7 +54,7 @@ pub(super) fn moving_to(function: &str, ttl_ms: Option<u64>) -> TableOperation {
 
 #[test]
 fn a_new_source_is_a_new_version_and_an_equal_one_is_none() {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     for (source, is_change, version) in
         [("x", true, 1), ("x", false, 1), ("y", true, 2), ("x", true, 3)]
     {
@@ -69,16 +69,8 @@ fn a_new_source_is_a_new_version_and_an_equal_one_is_none() {
 }
 
 #[test]
-fn no_function_enters_the_log_before_protocol_4() {
-    let refused = install(&mut leader("a"), "f", "x");
-    assert_eq!(refused, Err(WriteRefusal::UpgradeNeeded { protocol_min: 4 }));
-    assert_eq!(register(ResolverKind::Custom, None, None).protocol_min(), 4);
-    assert_eq!(moving_to("f", None).protocol_min(), 4);
-}
-
-#[test]
 fn a_function_beyond_the_limit_is_refused_until_one_is_deleted() {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     for nth in 0..Catalog::FUNCTIONS_MAX {
         install(&mut a, &format!("f{nth}"), "x").unwrap();
     }
@@ -90,7 +82,7 @@ fn a_function_beyond_the_limit_is_refused_until_one_is_deleted() {
 
 #[test]
 fn no_table_names_a_missing_function() {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     let define = || TableOperation::Define(register(ResolverKind::Custom, Some("f"), None));
     assert_eq!(call(&mut a, define()), Err(FunctionRefusal::Unknown(name("f")).into()));
     install(&mut a, "f", "x").unwrap();
@@ -111,7 +103,7 @@ fn no_table_names_a_missing_function() {
 fn the_first_definition_stays_a_repetition_after_a_move() {
     use ResolverKind::{Custom, LastWriteWins, Siblings};
     for (first, other) in [(LastWriteWins, Siblings), (Siblings, LastWriteWins)] {
-        let mut a = upgraded("a");
+        let mut a = leader("a");
         call(&mut a, TableOperation::Define(register(first, None, None))).unwrap();
         for function in ["f", "g"] {
             install(&mut a, function, "x").unwrap();
@@ -142,7 +134,7 @@ fn the_join_of_any_two_catalogs_is_the_later_one() {
         |it| call(it, moving_to("f", None)),
         |it| delete(it, "g"),
     ];
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     let catalogs = steps.map(|step| {
         let dot = step(&mut a).unwrap().unwrap().dot;
         let mut seen = Streams::default();

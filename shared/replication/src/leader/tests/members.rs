@@ -16,7 +16,8 @@ fn a_member_is_added_by_one_change_which_carries_the_list() {
     let mut a = leader("a");
     let change = decide(&mut a, add("c"));
     let since = Dot::new(replica("a"), 1);
-    let list = founding(&["a", "b"]).after(add("c"), since);
+    let MemberCommand::Add { region, address } = add("c") else { panic!("no addition") };
+    let list = founding(&["a", "b"]).with_newcomer(region, address, since);
     assert_eq!((change.dot, &change.body), (since, &Body::Members(Box::new(list.clone()))));
     assert_eq!(a.catalog().members().map(|members| &**members), Some(&list));
     // Repeating the command changes nothing.
@@ -73,7 +74,7 @@ fn a_protocol_is_recorded_once_and_only_if_every_member_reads_it() {
     let mut a = leader("a");
     let draft = |leader: &mut Leader, readers: &[&str]| {
         let readers = readers.iter().map(|name| region(name)).collect();
-        let command = CatalogCommand::Upgrade { protocol: 4, readers };
+        let command = CatalogCommand::Upgrade { protocol: crate::Gate::OLDEST, readers };
         leader
             .draft(1_000, replica("b"), &VersionVector::new(), &founding(&["a", "b"]), command)
             .unwrap()
@@ -82,7 +83,7 @@ fn a_protocol_is_recorded_once_and_only_if_every_member_reads_it() {
     let CatalogDraft::Change(change) = draft(&mut a, &["a", "b"]) else { panic!("no change") };
     assert_eq!(a.catalog().protocol(), 0);
     a.apply(&change, no_state).unwrap();
-    assert_eq!(a.catalog().protocol(), 4);
+    assert_eq!(a.catalog().protocol(), crate::Gate::OLDEST);
     assert_eq!(draft(&mut a, &["a", "b"]), CatalogDraft::Unchanged(None));
 }
 
@@ -92,7 +93,7 @@ fn names(members: &[crate::Member]) -> String {
 
 #[test]
 fn a_removal_holds_only_for_the_list_that_it_names() {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     decide(&mut a, add("c"));
     let list = Arc::clone(a.catalog().members().unwrap());
     let remove = |version| {
@@ -107,7 +108,7 @@ fn a_removal_holds_only_for_the_list_that_it_names() {
 
 #[test]
 fn an_added_region_counts_once_it_has_caught_up_with_the_present_list() {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     decide(&mut a, add("c"));
     decide(&mut a, add("d"));
     let list = Arc::clone(a.catalog().members().unwrap());
@@ -127,7 +128,7 @@ fn an_added_region_counts_once_it_has_caught_up_with_the_present_list() {
 
 #[test]
 fn only_the_address_of_a_joining_region_can_be_corrected() {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     let since = decide(&mut a, add("c")).dot;
     let address = crate::MemberAddress::new("elsewhere:1").unwrap();
     let moved = |name| MemberCommand::Add { region: region(name), address: address.clone() };
@@ -141,7 +142,7 @@ fn only_the_address_of_a_joining_region_can_be_corrected() {
 
 #[test]
 fn a_joining_region_does_not_replace_the_last_member() {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     decide(&mut a, add("c"));
     decide(&mut a, remove("b"));
     assert_eq!(a.catalog().members().unwrap().plan(&remove("a")), Err(WriteRefusal::LastMember));

@@ -47,10 +47,10 @@ fn histories() -> [(DataType, Vec<Operation>); 3] {
 #[test]
 fn a_prepared_change_equals_a_decided_one_here_and_in_a_peer() {
     for (data_type, operations) in histories() {
-        let mut leaders = [upgraded("a"), upgraded("a")];
+        let mut leaders = [leader("a"), leader("a")];
         let [defined, _] = leaders.each_mut().map(|leader| define(leader, "t", data_type));
         let [plain, preparing] = &mut leaders;
-        let mut peer = upgraded("b");
+        let mut peer = leader("b");
         peer.apply(&defined, no_state).unwrap();
         let mut states = [None];
         for operation in operations {
@@ -113,7 +113,7 @@ fn a_renamed_write_is_collected_by_its_final_dot_and_a_shared_one_is_not_renamed
 
 #[test]
 fn a_write_an_expiry_or_a_new_catalog_outdates_a_preparation() {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     let t = TableId(define(&mut a, "t", DataType::Document).dot);
     let write = WriteCommand::from(ItemCommand {
         ttl: Ttl::After(5),
@@ -132,7 +132,7 @@ fn a_write_an_expiry_or_a_new_catalog_outdates_a_preparation() {
 
 #[test]
 fn an_expired_item_is_deleted_by_a_preparation_of_its_own() {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     let t = TableId(define(&mut a, "t", DataType::Document).dot);
     let expiring = ItemCommand { ttl: Ttl::After(5), ..command(t, "k", put(r#"{"old":1}"#)) };
     let states = [Some(a.decide(1, expiring, &[None]).unwrap().items.remove(0).state)];
@@ -151,7 +151,7 @@ fn an_expired_item_is_deleted_by_a_preparation_of_its_own() {
 
 #[test]
 fn a_short_write_is_long_work_only_if_it_removes_much() {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     let t = TableId(define(&mut a, "t", DataType::Document).dot);
     let wide = put(&format!(r#"{{"wide":{}}}"#, fields(0..1_000)));
     let state = a.decide(1, command(t, "k", wide), &[None]).unwrap().items.remove(0).state;

@@ -19,8 +19,7 @@ fn small_leader() -> (Leader, TableId) {
         change_bytes_max: 1 << 20,
         ..ItemLimits::default()
     };
-    let mut leader = upgraded("a").with_limits(limits);
-    upgrade(&mut leader, 5);
+    let mut leader = leader("a").with_limits(limits);
     let table = TableId(define(&mut leader, "t", DataType::Redis).dot);
     (leader, table)
 }

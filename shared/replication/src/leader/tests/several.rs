@@ -93,7 +93,7 @@ fn a_write_spans_only_tables_of_one_epoch() {
 
 #[test]
 fn a_write_that_a_failover_may_void_lists_its_increments() {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     let mut table = definition(9, "n");
     table.shape = shape(DataType::Counter);
     let redundancy = Redundancy { copies: 2, members: 3 };
@@ -116,129 +116,82 @@ fn a_write_that_a_failover_may_void_lists_its_increments() {
 
 #[test]
 fn a_repetition_of_several_items_gets_each_first_response() {
-    for mut a in [leader("a"), upgraded("a")] {
-        let n = table(&mut a, "n", DataType::Counter);
-        let items =
-            [command(n, "k", Operation::Increment(2)), command(n, "m", Operation::Increment(7))];
-        let write = WriteCommand { request: Some(identity(1)), ..several(items.clone()) };
-        let decided = a.decide(1, write, &[None, None]);
-        if a.catalog().protocol() < 4 {
-            assert_eq!(decided, Err(WriteRefusal::UpgradeNeeded { protocol_min: 4 }));
-            continue;
-        }
-        let decided = decided.unwrap();
-        let record = a.repeated(&identity(1), &ledger_of([&decided.change])).unwrap().unwrap();
-        let first = decided.items.into_iter().map(|it| it.into_response(Returns::Value));
-        assert_eq!(
-            record.repeat(items.map(|it| it.item), Returns::Value),
-            first.collect::<Vec<_>>()
-        );
-    }
+    let mut a = leader("a");
+    let n = table(&mut a, "n", DataType::Counter);
+    let items =
+        [command(n, "k", Operation::Increment(2)), command(n, "m", Operation::Increment(7))];
+    let write = WriteCommand { request: Some(identity(1)), ..several(items.clone()) };
+    let decided = a.decide(1, write, &[None, None]).unwrap();
+    let record = a.repeated(&identity(1), &ledger_of([&decided.change])).unwrap().unwrap();
+    let first = decided.items.into_iter().map(|it| it.into_response(Returns::Value));
+    assert_eq!(record.repeat(items.map(|it| it.item), Returns::Value), first.collect::<Vec<_>>());
 }
 
 #[test]
-fn a_value_that_was_not_asked_for_is_recorded_only_for_older_members() {
-    let value = RecordedBody::Value(JsonText::from_checked("[1]"));
-    for (mut a, body) in
-        [(leader("a"), value), (upgraded("a"), RecordedBody::Omitted { conflicts: 0 })]
-    {
-        let write = command(table(&mut a, "s", DataType::Set), "k", add(1..2));
-        let write =
-            WriteCommand { request: Some(identity(1)), returns: Returns::Version, ..write.into() };
-        let mut decided = a.decide(1, write, &[None]).unwrap();
-        assert_eq!(recorded(&decided), &body);
-        assert_eq!(decided.items.remove(0).into_response(Returns::Version).item.value, None);
-    }
+fn a_value_that_was_not_asked_for_is_not_recorded() {
+    let mut a = leader("a");
+    let write = command(table(&mut a, "s", DataType::Set), "k", add(1..2));
+    let write =
+        WriteCommand { request: Some(identity(1)), returns: Returns::Version, ..write.into() };
+    let mut decided = a.decide(1, write, &[None]).unwrap();
+    assert_eq!(recorded(&decided), &RecordedBody::Omitted { conflicts: 0 });
+    assert_eq!(decided.items.remove(0).into_response(Returns::Version).item.value, None);
 }
 
 #[test]
-fn a_value_that_the_ledger_has_no_room_for_is_shipped_only_for_older_members() {
-    for (mut a, is_upgraded) in [(leader("a"), false), (upgraded("a"), true)] {
-        let s = table(&mut a, "s", DataType::Set);
-        let mut lookup = LedgerLookup::default();
-        lookup.used.large_bytes = lookup.limits.bytes_max / 2 - 10_000;
-        assert_eq!(a.repeated(&identity(1), &lookup), Ok(None));
-        // The set's text has just over 10,000 bytes.
-        let write = command(s, "k", add(1_000..3_000));
-        let write = WriteCommand { request: Some(identity(1)), ..write.into() };
-        let decided = a.decide(2, write, &[None]).unwrap();
-        let first = &decided.items[0];
-        let record = LedgerRecord::of(&decided.change).unwrap();
-        let mut repeated = record.repeat([first.item.clone()], Returns::Value).remove(0);
-        assert_eq!(&repeated.item.version, first.state.context());
-        assert_eq!(repeated.has_current_values, is_upgraded);
-        if repeated.has_current_values {
-            assert_eq!(repeated.item.value, None);
-            repeated.add_current_values(&first.state, first.resolver, Returns::Value);
-        }
-        let Some(ItemValue::Json(text, _)) = repeated.item.value else { panic!("no value") };
-        assert_eq!(text, first.returned().value().unwrap().to_json());
-    }
+fn a_value_that_the_ledger_has_no_room_for_is_not_shipped() {
+    let mut a = leader("a");
+    let s = table(&mut a, "s", DataType::Set);
+    let mut lookup = LedgerLookup::default();
+    lookup.used.large_bytes = lookup.limits.bytes_max / 2 - 10_000;
+    assert_eq!(a.repeated(&identity(1), &lookup), Ok(None));
+    // The set's text has just over 10,000 bytes.
+    let write = command(s, "k", add(1_000..3_000));
+    let write = WriteCommand { request: Some(identity(1)), ..write.into() };
+    let decided = a.decide(2, write, &[None]).unwrap();
+    let first = &decided.items[0];
+    let record = LedgerRecord::of(&decided.change).unwrap();
+    let mut repeated = record.repeat([first.item.clone()], Returns::Value).remove(0);
+    assert_eq!(&repeated.item.version, first.state.context());
+    assert!(repeated.has_current_values);
+    assert_eq!(repeated.item.value, None);
+    repeated.add_current_values(&first.state, first.resolver, Returns::Value);
+    let Some(ItemValue::Json(text, _)) = repeated.item.value else { panic!("no value") };
+    assert_eq!(text, first.returned().value().unwrap().to_json());
 }
 
 #[test]
-fn a_shorter_life_is_recorded_once_all_members_read_it() {
+fn a_shorter_life_is_recorded() {
     let life_s = core::num::NonZeroU32::new(60);
-    for (protocol, recorded_life_s) in [(4, None), (5, life_s)] {
-        let mut catalog = Catalog::default();
-        catalog.upgrade(protocol);
-        let applier = Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, catalog);
-        let mut a = Leader::resume(replica("a"), applier);
-        let write = command(table(&mut a, "n", DataType::Counter), "k", Operation::Increment(2));
-        let request = Some(RequestIdentity { life_s, ..identity(1) });
-        let mut decided = a.decide(1, WriteCommand { request, ..write.into() }, &[None]).unwrap();
-        assert!(decided.change.protocol_min() <= protocol);
-        let record = LedgerRecord::of(&decided.change).unwrap();
-        assert_eq!(record.record.life_s, recorded_life_s);
-        let first = decided.items.remove(0);
-        let repeated = record.repeat([first.item.clone()], Returns::Value);
-        assert_eq!(repeated, [first.into_response(Returns::Value)]);
-    }
+    let mut a = leader("a");
+    let write = command(table(&mut a, "n", DataType::Counter), "k", Operation::Increment(2));
+    let request = Some(RequestIdentity { life_s, ..identity(1) });
+    let mut decided = a.decide(1, WriteCommand { request, ..write.into() }, &[None]).unwrap();
+    let record = LedgerRecord::of(&decided.change).unwrap();
+    assert_eq!(record.record.life_s, life_s);
+    let first = decided.items.remove(0);
+    let repeated = record.repeat([first.item.clone()], Returns::Value);
+    assert_eq!(repeated, [first.into_response(Returns::Value)]);
 }
 
 #[test]
-fn a_bit_is_refused_until_all_members_read_blocks() {
-    let mut a = upgraded("a");
-    let t = table(&mut a, "t", DataType::Redis);
-    let mut draft = tombolo_datatypes::redis::Draft::default();
-    draft.set_bit(7, true);
-    let write = several([command(t, "k", draft.into_operation().unwrap())]);
-    assert_eq!(a.decide(1, write, &[None]).unwrap_err().missing_protocol(), Some(5));
-}
-
-#[test]
-fn a_redis_stream_is_refused_until_all_members_read_it() {
-    let mut a = upgraded("a");
-    let t = table(&mut a, "t", DataType::Redis);
-    let mut draft = tombolo_datatypes::redis::Draft::default();
-    draft.insert(tombolo_datatypes::redis::Kind::Stream, [].into(), [].into());
-    let write = several([command(t, "k", draft.into_operation().unwrap())]);
-    assert_eq!(a.decide(1, write, &[None]).unwrap_err().missing_protocol(), Some(5));
-}
-
-#[test]
-fn many_redis_keys_share_a_change_once_all_members_read_it() {
-    let mut a = upgraded("a");
+fn many_redis_keys_share_a_change() {
+    let mut a = leader("a");
     let t = table(&mut a, "t", DataType::Redis);
     let mut draft = tombolo_datatypes::redis::Draft::default();
     draft.set([].into(), None);
     let set = draft.into_operation().unwrap();
     let write =
         several((0..=Change::ITEMS_MAX).map(|nth| command(t, &nth.to_string(), set.clone())));
-    let mut catalog = Catalog::clone(a.catalog());
-    assert_eq!(write.governing_table(&catalog).unwrap_err().missing_protocol(), Some(5));
-    assert_eq!(catalog.gate().restrict(ItemLimits::default()).removal_bytes_max, None);
-    catalog.upgrade(5);
-    assert_eq!(write.governing_table(&catalog).unwrap().id, t);
-    assert_eq!(catalog.gate().restrict(ItemLimits::default()), ItemLimits::default());
+    assert_eq!(write.governing_table(a.catalog()).unwrap().id, t);
     let count = Change::DELTAS_MAX + 1;
     let too_many = several(vec![command(t, "k", set); count]);
-    assert_eq!(too_many.governing_table(&catalog), Err(WriteRefusal::TooManyKeys { count }));
+    assert_eq!(too_many.governing_table(a.catalog()), Err(WriteRefusal::TooManyKeys { count }));
 }
 
 #[test]
 fn replies_are_kept_up_to_their_own_bound_whatever_the_ledger_holds() {
-    let mut a = upgraded("a");
+    let mut a = leader("a");
     let mut change = define(&mut a, "t", DataType::Register);
     let limits = LedgerLimits { ttl_ms: 1, bytes_max: 0 };
     for (bytes, is_kept) in

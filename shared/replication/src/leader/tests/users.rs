@@ -38,7 +38,7 @@ struct Item {
 
 impl Item {
     fn new(data_type: DataType, resolver: ResolverKind) -> Self {
-        let mut leader = upgraded("a");
+        let mut leader = leader("a");
         let shape = TableShape { resolver, ..shape(data_type) };
         let defined = leader.define(1_000, &TableName::new("t").unwrap(), &shape).unwrap().unwrap();
         Self { leader, table: TableId(defined.dot), state: None }

@@ -11,11 +11,11 @@ use crate::history::{Region, all_changes, region, run_in, steps, steps_with_gc};
 const TABLE: (DataType, ResolverKind) = (DataType::Redis, ResolverKind::Merge);
 
 fn listing() -> ItemLimits {
-    ItemLimits { removal_bytes_max: None, ..ItemLimits::default() }
+    ItemLimits { removal_bytes_max: usize::MAX, ..ItemLimits::default() }
 }
 
 fn clearing() -> ItemLimits {
-    ItemLimits { removal_bytes_max: Some(0), ..ItemLimits::default() }
+    ItemLimits { removal_bytes_max: 0, ..ItemLimits::default() }
 }
 
 /// Every key counts as large, so that keys with increments are cleared too.
@@ -56,17 +56,12 @@ fn only_in_a_large_key_a_concurrent_increment_keeps_its_regions_total() {
 }
 
 #[test]
-fn a_collection_outgrows_other_items_only_once_it_can_be_cleared() {
+fn a_collection_outgrows_other_items_up_to_its_own_limit() {
     // A member of one letter counts 22 bytes.
     let [mut region, ..] =
-        regions(ItemLimits { item_bytes_max: 44, redis_bytes_max: 66, ..listing() });
+        regions(ItemLimits { item_bytes_max: 44, redis_bytes_max: 66, ..clearing() });
     let full = Err(OperationError::CollectionTooLarge { bytes_max: 66 });
     assert_eq!(run(&mut region, "SADD a; SADD b"), Ok(()));
-    assert_eq!(
-        run(&mut region, "SADD c"),
-        Err(OperationError::GrowthNeedsUpgrade { bytes_max: 44 })
-    );
-    region.limits.removal_bytes_max = Some(0);
     assert_eq!(run(&mut region, "SADD c"), Ok(()));
     assert_eq!(run(&mut region, "SADD d"), full);
     assert_eq!(run(&mut region, "KEEP 1; SADD d; SADD e; SADD f"), full);

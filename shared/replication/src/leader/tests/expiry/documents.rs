@@ -28,18 +28,9 @@ fn carts() -> TableShape {
     TableShape { schema, ..shape(DataType::Document) }
 }
 
-fn upgrade(site: &mut Site, protocol: u8) {
-    let mut catalog = Catalog::clone(site.leader.catalog());
-    catalog.upgrade(protocol);
-    site.leader.replace_catalog(Arc::new(catalog));
-}
-
 /// Returns regions with a document of the first one, which expires at 100 ms.
-fn with_old_cart(protocols: [u8; 3]) -> [Site; 3] {
+fn with_old_cart() -> [Site; 3] {
     let mut all = sites(&carts());
-    for (site, protocol) in all.iter_mut().zip(protocols) {
-        upgrade(site, protocol);
-    }
     all[0].write(90, put(OLD), Ttl::After(10)).unwrap();
     exchange(&mut all);
     all
@@ -69,21 +60,16 @@ fn merged(all: &mut [Site; 3]) -> (String, usize) {
 }
 
 #[test]
-fn the_later_start_wins_whole_until_both_regions_know_protocol_5() {
-    for (protocols, value, conflicts) in
-        [([4; 3], r#"{"n":2}"#, 1), ([5, 4, 4], r#"{"n":2}"#, 1), ([5; 3], r#"{"n":3}"#, 0)]
-    {
-        let mut all = with_old_cart(protocols);
-        add(&mut all[0], 110, 1);
-        add(&mut all[1], 120, 2);
-        assert_eq!(merged(&mut all), (value.to_owned(), conflicts));
-        assert_eq!(all[0].log.iter().map(Change::protocol_min).max(), Some(protocols[0]));
-    }
+fn two_new_starts_merge() {
+    let mut all = with_old_cart();
+    add(&mut all[0], 110, 1);
+    add(&mut all[1], 120, 2);
+    assert_eq!(merged(&mut all), (r#"{"n":3}"#.to_owned(), 0));
 }
 
 #[test]
 fn a_late_write_to_the_old_document_brings_no_old_count_back() {
-    let mut all = with_old_cart([5; 3]);
+    let mut all = with_old_cart();
     add(&mut all[0], 99, 4);
     add(&mut all[0], 130, 8);
     add(&mut all[1], 110, 1);
@@ -96,7 +82,7 @@ fn a_late_write_to_the_old_document_brings_no_old_count_back() {
 
 #[test]
 fn an_explicit_deletion_hides_a_concurrent_new_start() {
-    let mut all = with_old_cart([5; 3]);
+    let mut all = with_old_cart();
     all[0].write(99, Operation::Delete, Ttl::Unnamed).unwrap();
     add(&mut all[1], 110, 1);
     assert_eq!(merged(&mut all), (String::new(), 1));
@@ -104,7 +90,7 @@ fn an_explicit_deletion_hides_a_concurrent_new_start() {
 
 #[test]
 fn a_document_may_expire_twice_while_the_regions_are_apart() {
-    let mut all = with_old_cart([5; 3]);
+    let mut all = with_old_cart();
     all[0].write(110, put(OLD), Ttl::After(10)).unwrap();
     add(&mut all[0], 130, 1);
     add(&mut all[1], 110, 2);
@@ -120,7 +106,7 @@ proptest! {
         horizons in 0..3,
         steps in prop::collection::vec((0..WRITES.len() + 4, 0..3_usize, 0..3_usize), 0..16),
     ) {
-        let mut expired = with_old_cart([5; 3]);
+        let mut expired = with_old_cart();
         for _ in 0..horizons {
             collect(&mut expired);
         }
@@ -146,10 +132,9 @@ proptest! {
 
     #[test]
     fn expiries_commute_with_deletions_settlements_and_collection(
-        protocol in 4..=5_u8,
         steps in prop::collection::vec((0..10_u8, 0..3_usize, any::<u8>(), any::<u8>()), 1..40),
     ) {
-        let mut all = laws::run(with_old_cart([5, protocol, 5]), &carts(), &steps, 100);
+        let mut all = laws::run(with_old_cart(), &carts(), &steps, 100);
         laws::check(&carts(), &mut all)?;
     }
 }

@@ -119,7 +119,7 @@ fn a_dismissal_from_before_the_upgrade_keeps_its_meaning() {
     all[1].write(101, put("false"), Ttl::Never).unwrap();
     exchange(&mut all);
     all[2].tidy(102, DISMISS);
-    assert_eq!(all[2].log.last().unwrap().protocol_min(), 3);
+    assert_eq!(all[2].log.last().unwrap().protocol_min(), crate::Gate::OLDEST);
     exchange(&mut all);
     upgrade(&mut all);
     assert_eq!(all[2].shows(104), Some(("true".into(), Some(105))));

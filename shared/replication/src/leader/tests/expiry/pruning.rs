@@ -7,7 +7,7 @@ use tombolo_datatypes::{Element, Outcome, SettleAction, Settlement};
 
 use super::laws::{check, operation, run};
 use super::*;
-use crate::{Gate, Reconfiguration, Schema};
+use crate::{Gate, Schema};
 
 impl Site {
     pub(super) fn plan(&self, expired: &VersionVector) -> Option<Pruning> {
@@ -204,13 +204,9 @@ fn a_pruning_of_many_conflicts_is_bounded_and_the_next_one_continues() {
 }
 
 #[test]
-fn a_table_s_own_retention_needs_protocol_5_and_replaces_the_region_s() {
+fn a_table_s_own_retention_replaces_the_region_s() {
     let schema = Arc::new(Schema { conflict_retention_s: Some(60), ..Schema::default() });
-    let table = TableShape { schema: Arc::clone(&schema), ..shape(DataType::Register) };
-    let change = Reconfiguration::Schema { schema, strategy: None, consistency: None };
-    assert_eq!(TableOperation::Define(table.clone()).protocol_min(), 5);
-    assert_eq!(TableOperation::Reconfigure(Box::new(change)).protocol_min(), 5);
-
+    let table = TableShape { schema, ..shape(DataType::Register) };
     let [mut site, ..] = contested(&table, [(put("1"), Ttl::Never), (put("2"), Ttl::Never)]);
     let all = site.leader.applied().clone();
     for (conflicts, left) in [
