@@ -52,19 +52,18 @@ pub use overlay::{
     LoadError, Loaded, Needed, Overlay, ResizeCause, ResizedKey, RetiredLayer, Transition,
     TransitionListener, TransitionSlot,
 };
-pub use records::amnesia::Amnesia;
 pub use records::decider_file::DeciderFile;
-pub use records::empty_start::EmptyStart;
 pub use records::identity::Identity;
 pub use records::known_region::KnownRegion;
 pub use records::last_caught_up::LastCaughtUp;
+pub use records::marker::MarkerFile;
 pub use records::outage::mark_running;
 pub use records::paused_links::PausedLinks;
 pub use records::pending_transfer::PendingTransfer;
 pub use records::reauthored::{ReauthoredReader, ReauthoredWriter};
 pub use records::refused_writes::RefusedWrites;
 pub use records::removal::Removal;
-pub use records::{applied_at, audit, token_file, unrecorded_losses, voter_record};
+pub use records::{applied_at, audit, loss_evidence, token_file, voter_record};
 pub use state::redb_backend::{RedbBackend, WriteBufferOptions};
 pub use state::{DatabaseReads, OpenMode};
 pub use store::{Followed, Follower, OverlayOptions, Store, StoreOptions};

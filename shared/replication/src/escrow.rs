@@ -8,8 +8,7 @@ use std::collections::BTreeMap;
 use tombolo_causality::{CollectFew as _, RegionId, ReplicaId};
 use tombolo_datatypes::Stock;
 
-use crate::incarnation::OwnWrites;
-use crate::{Membership, majority};
+use crate::{Membership, OwnWrites, majority};
 
 /// The weight of a recent decrement, beside that of a unit of an even share.
 const DEMAND_WEIGHT: i128 = 4;

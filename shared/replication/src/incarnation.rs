@@ -48,15 +48,6 @@ pub enum IncarnationVerdict {
     Running,
 }
 
-/// A region's knowledge of whether its directory has all writes of its earlier incarnations.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OwnWrites {
-    /// Nothing shows a loss. A region ships only durable changes, so no peer has a write that it lacks.
-    Kept,
-    /// The directory was empty or restored, or a peer has had more.
-    Lost,
-}
-
 /// Compares the local position `local` with a peer's position `theirs`.
 pub fn evidence(local: StreamPosition, theirs: StreamPosition) -> PeerEvidence {
     if theirs.seq > local.seq {

@@ -78,7 +78,8 @@ pub use history::{HistoryWrite, WriteEffect, history};
 pub use idempotency::IdempotencyRecord;
 pub use key::{ItemKey, Key, KeyError, TableId, TableName, TableNameError};
 pub use losses::{
-    Loss, LossCause, LossRecord, LossRecords, StartFindings, Suspicion, UnrecordedLosses,
+    CaughtUp, Loss, LossCause, LossContext, LossEvidence, LossRecord, LossRecords, LossStep,
+    LossTracker, OwnWrites, StartFindings, StartRole, Suspicion,
 };
 pub use membership::{
     Admission, InvalidMembership, LinkChanges, Member, MemberAddress, MemberAddressError,

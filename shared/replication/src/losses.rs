@@ -7,7 +7,7 @@
 //! A record is an ordinary change of one region. It needs no majority, and the records need no order. The catalog keeps
 //! them apart from the start records, so that a crash loop cannot push them out.
 
-mod unrecorded;
+mod tracker;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,7 +15,10 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 
-pub use self::unrecorded::{StartFindings, Suspicion, UnrecordedLosses};
+pub use self::tracker::{
+    CaughtUp, LossContext, LossEvidence, LossStep, LossTracker, OwnWrites, StartFindings,
+    StartRole, Suspicion,
+};
 use crate::Catalog;
 use crate::tentative::CommittedWrites;
 
@@ -281,11 +284,11 @@ mod tests {
         assert_eq!(record.last, VersionVector::new());
         assert!((1..=3).all(|nth| !record.may_have_hit(replica_id("a", nth), &applied)));
 
-        let mut unrecorded = UnrecordedLosses::default();
-        unrecorded.add(loss);
-        assert!(!unrecorded.has_loss_of(region("a")));
-        unrecorded.excuse(region("a"));
-        assert_eq!(unrecorded.losses, [loss]);
+        let mut tracker = LossTracker::unexamined(running);
+        tracker.handle_partial_copy(region("a"), 1);
+        tracker.handle_partial_copy(region("a"), 2);
+        tracker.excuse();
+        assert_eq!(tracker.evidence().unrecorded, [loss]);
     }
 
     #[test]

@@ -58,7 +58,7 @@ pub(crate) fn actors(
     let views = Arc::new(ArcSwap::new(follower.views().load_full()));
     let membership = Arc::new(MembershipView::new(&settings, Arc::clone(&views)));
     let membership_status =
-        Arc::new(MembershipStatus::new(own.region, disk.clone(), membership.clone(), None));
+        Arc::new(MembershipStatus::new(own, disk.clone(), membership.clone(), None));
     let links = Arc::new(Links::new(own.region, process.tls.clone()));
     let metrics = Arc::new(RegionMetrics::default());
     let transfer = TransferStatus::new(None).0;
@@ -96,7 +96,7 @@ pub(crate) fn actors(
         awaits_states: false,
     };
     let catalog_order = wiring.catalog_order(&leader, &published);
-    let replicas = wiring.replicas(&published, true);
+    let replicas = wiring.replicas(&published);
     let tables = TableCalls { catalog_order: catalog_order.clone(), metrics: Arc::clone(&metrics) };
     let file = token_file::read(&*disk)?;
     let tokens = Arc::new(Tokens::new(&settings, &links, &file, false));

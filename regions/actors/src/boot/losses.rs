@@ -1,32 +1,40 @@
 //! A start stores what it knows of a loss, before a new incarnation hides the evidence.
 
-use tombolo_replication::{LossCause, StartFindings};
-use tombolo_storage::Store;
+use std::sync::Arc;
+
+use tombolo_replication::{LossTracker, StartFindings, StartRole};
+use tombolo_storage::disk::Disk;
+use tombolo_storage::{MarkerFile, Store};
 
 use super::retry_while_exhausted;
 use crate::error::StartError;
 use crate::peers::links::Links;
+use crate::status::loss_status::LossStatus;
 use crate::status::membership_status::MembershipStatus;
 
-/// Notes the `findings`. A directory from a backup counts as restored, whatever else they say.
-pub(super) async fn note(
-    mut findings: StartFindings,
+pub(super) fn role(status: &MembershipStatus, links: &Links) -> StartRole {
+    match links.count() {
+        _ if !status.is_member() => StartRole::Removed,
+        0 => StartRole::Alone,
+        _ => StartRole::Member,
+    }
+}
+
+/// Starts the tracker with the `findings`, and stores its evidence.
+pub(super) async fn start_tracker(
+    findings: StartFindings,
     store: &Store,
-    links: &Links,
-    status: &MembershipStatus,
+    disk: &dyn Disk,
+    losses: &Arc<LossStatus>,
 ) -> Result<(), StartError> {
-    let losses = &status.losses;
-    retry_while_exhausted(async || Ok(losses.load()?)).await?;
-    if store.is_restored() {
-        findings.cause = Some(LossCause::Restored);
-    }
-    let view = store.overlay.views().load_full();
-    losses.unrecorded().start(findings, view.catalog().losses(), view.vector(), losses.now_ms());
-    if links.count() == 0 {
-        losses.unrecorded().suspicion = None;
-    }
-    if !status.is_member() {
-        losses.unrecorded().excuse(findings.running.region);
+    let evidence = retry_while_exhausted(async || Ok(losses.load()?)).await?;
+    let is_marked = evidence.has_amnesia;
+    let has_amnesia = losses.consult(&store.overlay.views(), |tracker, context| {
+        *tracker = LossTracker::start(evidence, findings, context);
+        tracker.evidence().has_amnesia
+    });
+    if has_amnesia && !is_marked {
+        retry_while_exhausted(async || Ok(MarkerFile::AMNESIA.set(disk)?)).await?;
     }
     match losses.store().await {
         // A region starts on a full disk too, and its recorder tries again.

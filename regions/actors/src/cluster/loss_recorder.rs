@@ -1,8 +1,5 @@
-//! This task turns the losses that a region notices into [records](tombolo_replication::LossRecords).
-//!
-//! A record is a write, and the members refuse a write from behind their collection horizon. So the region first
-//! catches up: with one peer that has lost nothing, or with every member. Only then does it know whether it is merely
-//! joining.
+//! This task does the work that the [`LossTracker`](tombolo_replication::LossTracker) asks for: it catches up with peers,
+//! stores the evidence, and writes the [records](tombolo_replication::LossRecords).
 //!
 //! The replay of a fork recovery does not wait for its record, because only the record needs an intact peer. A
 //! directory that is lost between the two leaves no sign of the recovery.
@@ -11,11 +8,11 @@ use core::pin::pin;
 use core::time::Duration;
 use std::sync::Arc;
 
+use futures_util::future::join;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 use tombolo_causality::VersionVector;
-use tombolo_replication::{Loss, LossCause};
-use tombolo_storage::disk::Disk;
+use tombolo_replication::{CaughtUp, Loss, LossCause, LossStep};
 use tombolo_storage::with_causes;
 
 use super::catalog_order::CatalogOrder;
@@ -28,64 +25,64 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// The time for a peer's answer and its changes.
 const PEER_WAIT: Duration = Duration::from_secs(1);
 
-/// The members with which the region is known to have caught up.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum CaughtUp {
-    Unknown,
-    WithAll,
-}
-
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct LossRecorder {
     replicas: Arc<Replicas>,
     order: CatalogOrder,
-    disk: Arc<dyn Disk>,
     /// The most by which a clock may differ from the majority's.
     skew_max: Duration,
-    /// True if the start has left open whether the directory is an old copy, until it turns out to be one.
-    is_suspected: bool,
-    /// True while the file of unrecorded losses lags behind.
-    is_unstored: bool,
+    /// True after a failed write of the evidence, so that the retries log nothing.
+    has_warned: bool,
 }
 
 impl LossRecorder {
-    pub(crate) fn new(
-        replicas: Arc<Replicas>,
-        order: CatalogOrder,
-        disk: Arc<dyn Disk>,
-        skew_max: Duration,
-    ) -> Self {
-        let is_suspected =
-            replicas.losses.unrecorded().suspicion.is_some() && !replicas.has_amnesia();
-        Self { replicas, order, disk, skew_max, is_suspected, is_unstored: false }
+    pub(crate) fn new(replicas: Arc<Replicas>, order: CatalogOrder, skew_max: Duration) -> Self {
+        Self { replicas, order, skew_max, has_warned: false }
+    }
+
+    /// Records the losses of the start and every later removal or partial copy, and ends the region's amnesia.
+    pub(crate) async fn run(mut self) {
+        // The tracker must see an added region while that is still joining.
+        self.catch_up().await;
+        join(self.clone().end_amnesia(), self.record_all()).await;
+    }
+
+    async fn end_amnesia(mut self) {
+        if self.replicas.has_amnesia() {
+            self.replicas.recover(&self.order).await;
+            self.replicas.losses.tracker().handle_recovery();
+            while !self.store().await {
+                sleep(PAUSE).await;
+            }
+        }
     }
 
     /// Works until nothing is left to record, or the region has caught up with every member.
-    pub(crate) async fn catch_up(&mut self) {
+    async fn catch_up(&mut self) {
         let replicas = Arc::clone(&self.replicas);
         let since = VersionVector::new();
         let mut with_all = pin!(replicas.catch_up(&since));
         loop {
-            self.attempt(CaughtUp::Unknown).await;
+            self.work(CaughtUp::WithNone).await;
             if self.is_done() {
                 return;
             }
             tokio::select! {
                 biased;
-                () = &mut with_all => return self.attempt(CaughtUp::WithAll).await,
+                () = &mut with_all => return self.work(self.with_all()).await,
                 () = sleep(PAUSE) => {}
             }
         }
     }
 
-    /// Records what [`Self::catch_up`] has left, and every later removal or partial copy.
-    pub(crate) async fn run(mut self) {
+    /// Records what [`Self::catch_up`] has left, and all that is added later.
+    async fn record_all(mut self) {
         loop {
             while !self.is_done() {
                 sleep(PAUSE).await;
-                self.attempt(CaughtUp::WithAll).await;
+                self.work(self.with_all()).await;
             }
-            self.replicas.losses.added().await;
+            self.replicas.losses.added.notified().await;
             self.catch_up().await;
         }
     }
@@ -114,7 +111,8 @@ impl LossRecorder {
         let loss =
             Loss { at_ms: self.clock_ms().max(after_ms + 1), region, cause: LossCause::Voided };
         while !replicas.views.load().catalog().losses().has_voided(region, after_ms) {
-            if self.may_record(loss.cause.protocol_min()) && self.catch_up_with_a_peer().await {
+            let is_readable = replicas.membership.gate().allows(loss.cause.protocol_min());
+            if is_readable && self.can_write() && self.catch_up_with_a_peer().await {
                 let Err(error) = self.record(loss).await else { return };
                 tracing::debug!(%error, "cannot record the discarded writes; retrying");
             }
@@ -122,27 +120,35 @@ impl LossRecorder {
         }
     }
 
-    fn may_record(&self, protocol_min: u8) -> bool {
-        self.replicas.membership.gate().allows(protocol_min)
-            && !self.replicas.transfer.is_running()
-            && !self.order.membership_status.has_stopped_writes()
+    fn can_write(&self) -> bool {
+        !self.replicas.transfer.is_running() && !self.order.membership_status.has_stopped_writes()
     }
 
     fn is_done(&self) -> bool {
-        !self.is_unstored && self.replicas.losses.unrecorded().is_empty()
+        let losses = &self.replicas.losses;
+        losses.is_stored() && losses.tracker().is_idle()
     }
 
-    async fn attempt(&mut self, caught_up: CaughtUp) {
-        self.notice(caught_up);
-        self.store().await;
-        self.begin_amnesia_if_outdated().await;
-        let is_due = !self.due().is_empty() && self.may_record(Loss::PROTOCOL_MIN);
-        if !is_due || caught_up == CaughtUp::Unknown && !self.catch_up_with_a_peer().await {
+    fn with_all(&self) -> CaughtUp {
+        CaughtUp::WithAll { has_joined_group: self.order.agreement.status().snapshot.is_some() }
+    }
+
+    /// Does what the tracker asks for, as far as that is possible now.
+    async fn work(&mut self, mut caught_up: CaughtUp) {
+        let step = self.poll(caught_up).await;
+        if step == LossStep::Wait || !self.can_write() {
             return;
         }
-        self.excuse_joining();
-        self.correct_dates().await;
-        for loss in self.due() {
+        if step == LossStep::CatchUp {
+            if !self.catch_up_with_a_peer().await {
+                return;
+            }
+            caught_up = CaughtUp::WithIntactPeer;
+        }
+        self.replicas.links.await_clocks(self.skew_max).await;
+        self.replicas.losses.correct_dates(self.clock_ms(), self.skew_max);
+        let LossStep::Record(losses) = self.poll(caught_up).await else { return };
+        for loss in losses {
             if let Err(error) = self.record(loss).await {
                 tracing::debug!(%error, "cannot record a possible loss of writes; retrying");
                 break;
@@ -151,61 +157,24 @@ impl LossRecorder {
         self.store().await;
     }
 
-    /// Dates the losses by the majority's clock, and stores that.
-    async fn correct_dates(&mut self) {
-        self.replicas.links.await_clocks(self.skew_max).await;
-        self.replicas.losses.correct_dates(self.clock_ms(), self.skew_max);
+    /// Gives the tracker the region's state, and stores its evidence.
+    async fn poll(&mut self, caught_up: CaughtUp) -> LossStep {
+        let has_earlier_voter = self.order.agreement.status().has_earlier_voter;
+        let is_member = self.order.membership_status.is_member();
+        let step = self.replicas.losses.consult(&self.replicas.views, |tracker, context| {
+            if !is_member {
+                tracker.excuse();
+            } else if has_earlier_voter {
+                tracker.handle_earlier_voter(context.now_ms);
+            }
+            tracker.poll(context, caught_up)
+        });
         self.store().await;
+        step
     }
 
     fn clock_ms(&self) -> u64 {
         self.replicas.links.undisputed_ms(self.skew_max)
-    }
-
-    /// Returns the losses that need a record now. It drops the removals that have failed or are recorded elsewhere.
-    fn due(&self) -> Vec<Loss> {
-        let view = self.replicas.views.load();
-        let catalog = view.catalog();
-        let now_ms = self.replicas.losses.now_ms();
-        let losses = &mut self.replicas.losses.unrecorded().losses;
-        losses.retain(|loss| !loss.has_lapsed(catalog, now_ms) && !catalog.losses().covers(*loss));
-        losses.iter().copied().filter(|loss| loss.has_happened(catalog)).collect()
-    }
-
-    /// Keeps a directory out of quorums once a peer has shown that it is an old copy, as a start does.
-    async fn begin_amnesia_if_outdated(&mut self) {
-        let replicas = &self.replicas;
-        if self.is_suspected && replicas.losses.unrecorded().has_loss_of(replicas.own.region) {
-            self.is_suspected = false;
-            replicas.begin_amnesia(Arc::clone(&self.disk)).await;
-        }
-    }
-
-    /// Weighs the evidence about the region's own directory.
-    fn notice(&self, caught_up: CaughtUp) {
-        let agreement = self.order.agreement.status();
-        let mut unrecorded = self.replicas.losses.notice(&self.replicas.views.load());
-        if agreement.has_earlier_voter {
-            unrecorded.notice_earlier_voter(self.replicas.losses.now_ms());
-        }
-        if !self.order.membership_status.is_member() {
-            unrecorded.excuse(self.replicas.own.region);
-        }
-        if caught_up == CaughtUp::WithAll {
-            // An empty directory learns of an earlier voter before it joins the Raft group.
-            let is_open = |cause| cause == LossCause::Empty && agreement.snapshot.is_none();
-            unrecorded.suspicion.take_if(|suspicion| !is_open(suspicion.cause));
-            drop(unrecorded);
-            self.excuse_joining();
-        }
-    }
-
-    /// An added region begins empty, and finds the writes of any removed member of its name.
-    fn excuse_joining(&self) {
-        let own = self.replicas.own.region;
-        if self.replicas.membership.members().is_joining(own) {
-            self.replicas.losses.unrecorded().excuse(own);
-        }
     }
 
     /// Returns true once the region has all changes of one peer that has lost nothing.
@@ -225,7 +194,7 @@ impl LossRecorder {
         let sent = self.order.leader.send(RecordLoss { loss, reply }).await;
         sent.map_err(|_| SubmitError::Stopping)?;
         durable.await.unwrap_or(Err(SubmitError::Stopping))?;
-        self.replicas.losses.withdraw(loss);
+        self.replicas.losses.tracker().withdraw(loss);
         tracing::warn!(
             region = %loss.region,
             cause = loss.cause.name(),
@@ -234,14 +203,16 @@ impl LossRecorder {
         Ok(())
     }
 
-    async fn store(&mut self) {
+    /// Returns false if the evidence could not be stored.
+    async fn store(&mut self) -> bool {
         let stored = self.replicas.losses.store().await;
-        if let (Err(error), false) = (&stored, self.is_unstored) {
+        if let (Err(error), false) = (&stored, self.has_warned) {
             tracing::warn!(
                 error = with_causes(error),
-                "cannot write the file of unrecorded losses; retrying"
+                "cannot store what the region knows of lost writes; retrying"
             );
         }
-        self.is_unstored = stored.is_err();
+        self.has_warned = stored.is_err();
+        stored.is_ok()
     }
 }

@@ -63,7 +63,7 @@ impl MemberCalls {
                 | Err(MemberError::SequencerUnreachable { .. } | MemberError::Undecided { .. })
         );
         if let Some(loss) = noted.filter(|_| !may_have_removed) {
-            order.membership_status.losses.withdraw(loss);
+            order.membership_status.losses.tracker().withdraw(loss);
         }
         let (agreed, warning) = agreed?;
         let (dot, answer) = match agreed {
@@ -97,7 +97,8 @@ impl MemberCalls {
             return None;
         }
         let losses = &order.membership_status.losses;
-        let loss = losses.add_removal(region)?;
+        let loss = losses.tracker().handle_removal(region, losses.now_ms())?;
+        losses.added.notify_one();
         if let Err(error) = losses.store().await {
             // The removal must work on a full disk too, and the recorder tries again.
             tracing::warn!(error = with_causes(&error), "cannot note the loss of a removed region");

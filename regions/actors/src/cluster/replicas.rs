@@ -15,7 +15,7 @@ mod rivals;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::AtomicU64;
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
@@ -48,11 +48,8 @@ pub struct Replicas {
     pub(crate) health: Arc<RegionHealth>,
     pub(crate) losses: Arc<LossStatus>,
     pub(crate) published: watch::Receiver<u64>,
-    pub(crate) amnesia: AtomicBool,
     /// The peers that it [awaits](restart) since its start.
     pub(crate) awaited: Mutex<BTreeSet<RegionId>>,
-    /// The changes that the directory held at the start.
-    pub(crate) started_with: Arc<VersionVector>,
     /// The last time that a region with amnesia was copying a peer's state, in monotonic ms.
     pub(crate) copied_ms: AtomicU64,
     /// The epoch of the last list of members whose removals this region has [caught up with](Self::follow_removals).

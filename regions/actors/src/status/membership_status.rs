@@ -6,7 +6,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use tombolo_causality::RegionId;
+use tombolo_causality::{RegionId, ReplicaId};
 use tombolo_storage::Removal;
 use tombolo_storage::disk::Disk;
 
@@ -27,15 +27,15 @@ pub(crate) struct MembershipStatus {
 impl MembershipStatus {
     /// Restores the status of the last run.
     pub(crate) fn new(
-        own: RegionId,
+        own: ReplicaId,
         disk: Arc<dyn Disk>,
         membership: Arc<MembershipView>,
         removal: Option<Removal>,
     ) -> Self {
         let reported_by = removal.map_or_else(OnceLock::new, |removal| removal.told_by.into());
         Self {
-            own,
-            losses: Arc::new(LossStatus::new(Arc::clone(&disk))),
+            own: own.region,
+            losses: Arc::new(LossStatus::new(own, Arc::clone(&disk))),
             disk,
             membership,
             reported_by,

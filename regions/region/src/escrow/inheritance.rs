@@ -20,8 +20,7 @@ use tombolo_actors::RequestError;
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{CounterId, Transfer};
 use tombolo_replication::escrow::{Holders, Reporters};
-use tombolo_replication::incarnation::OwnWrites;
-use tombolo_replication::{ItemKey, majority};
+use tombolo_replication::{ItemKey, OwnWrites, majority};
 
 use super::Escrow;
 

@@ -20,7 +20,7 @@ use crate::keys::byte_range::ByteRange;
 use crate::layer::Layer;
 use crate::state::{RemoteSnapshot, StateSource as _};
 use crate::{
-    EmptyStart, Identity, MaterializedLayer, PendingTransfer, RecordDisk, StorageError, View,
+    Identity, MarkerFile, MaterializedLayer, PendingTransfer, RecordDisk, StorageError, View,
 };
 
 /// The second renewal from now confirms every frame so far. The first may be under way.
@@ -189,7 +189,8 @@ impl Follower {
     }
 
     fn is_holder_catching_up(&self) -> Result<bool, StorageError> {
-        Ok(PendingTransfer::read(&self.records)?.is_some() || EmptyStart::is_marked(&self.records)?)
+        Ok(PendingTransfer::read(&self.records)?.is_some()
+            || MarkerFile::EMPTY_START.is_set(&self.records)?)
     }
 
     /// Fails if what was read may belong to another history. A restored database always gets another holder.

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use futures_util::future::join;
 use parking_lot::Mutex;
 use tombolo_causality::CollectFew as _;
 use tombolo_protocol::Probe;
@@ -20,11 +19,7 @@ use crate::peers::forwarding::{Detours, ForwardHandlers};
 use crate::replication::listener::OpenRegion;
 
 impl Wiring<'_> {
-    pub(in crate::boot) fn replicas(
-        &self,
-        published: &watch::Receiver<u64>,
-        has_amnesia: bool,
-    ) -> Arc<Replicas> {
+    pub(in crate::boot) fn replicas(&self, published: &watch::Receiver<u64>) -> Arc<Replicas> {
         let silence_ms_max = ms(self.settings.replication.silence_max);
         let detours = Detours {
             links: Arc::clone(self.links),
@@ -43,9 +38,7 @@ impl Wiring<'_> {
             health: Arc::clone(self.health),
             losses: Arc::clone(&self.membership_status.losses),
             published: published.clone(),
-            amnesia: has_amnesia.into(),
             awaited: Mutex::new(self.links.all().iter().map(|link| link.peer).collect_few()),
-            started_with: Arc::clone(self.views.load().vector()),
             copied_ms: monotonic_ms().into(),
             caught_up_epoch: 0.into(),
             started_ms: monotonic_ms(),
@@ -60,9 +53,8 @@ impl Wiring<'_> {
         handlers: &ForwardHandlers,
         journal: &JournalReader,
         threads: &Threads,
-        has_amnesia: bool,
     ) -> (Arc<Replicas>, Arc<Homes>) {
-        let replicas = self.replicas(&open.published, has_amnesia);
+        let replicas = self.replicas(&open.published);
         handlers.set_method_handler(Probe::METHOD, Arc::<Replicas>::downgrade(&replicas));
         handlers.set_relay(&replicas.detours);
         let homes = Arc::new(Homes::new(
@@ -91,29 +83,10 @@ impl Wiring<'_> {
         }
         let catalog_order = open.tables.catalog_order.clone();
         let skew_max = self.settings.leader.clock_skew_max;
-        let new_recorder = || {
-            LossRecorder::new(
-                Arc::clone(&replicas),
-                catalog_order.clone(),
-                Arc::clone(disk),
-                skew_max,
-            )
-        };
-        let voided = new_recorder();
+        let recorder = LossRecorder::new(Arc::clone(&replicas), catalog_order, skew_max);
+        let voided = recorder.clone();
         threads.links.run(move || voided.record_voided());
-        let mut recorder = new_recorder();
-        let recovering = Arc::clone(&replicas);
-        let disk = Arc::clone(disk);
-        threads.links.run(move || async move {
-            // The recorder must see an added region while that is still joining.
-            recorder.catch_up().await;
-            let recovery = async {
-                if recovering.has_amnesia() {
-                    recovering.recover(disk, catalog_order).await;
-                }
-            };
-            join(recovery, recorder.run()).await;
-        });
+        threads.links.run(move || recorder.run());
         (replicas, homes)
     }
 }

@@ -166,7 +166,7 @@ async fn write_record(
     to_notify: Option<&Arc<LossStatus>>,
 ) -> Result<(), DriverError> {
     if let Some(losses) = to_notify {
-        losses.unrecorded().notice_earlier_voter(losses.now_ms());
+        losses.tracker().handle_earlier_voter(losses.now_ms());
         losses.store().await?;
     }
     Ok(host::blocking(move || voter_record::write(&*disk, &record)).await??)
@@ -175,9 +175,11 @@ async fn write_record(
 #[cfg(test)]
 mod tests {
     use tombolo_causality::VersionVector;
-    use tombolo_replication::{LossCause, Suspicion};
+    use tombolo_replication::{
+        Catalog, LossCause, LossContext, LossEvidence, LossTracker, StartFindings, StartRole,
+    };
     use tombolo_storage::disk::RealDisk;
-    use tombolo_storage::unrecorded_losses;
+    use tombolo_storage::loss_evidence;
 
     use super::*;
 
@@ -185,18 +187,25 @@ mod tests {
     async fn the_loss_that_an_earlier_voter_shows_is_stored_before_the_voters_record() {
         let folder = tempfile::tempdir().unwrap();
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(folder.path()).unwrap());
-        let losses = Arc::new(LossStatus::new(Arc::clone(&disk)));
-        losses.unrecorded().suspicion = Some(Suspicion {
-            replica: "a:ffffffffffffffff:0".parse().unwrap(),
-            cause: LossCause::Empty,
-            started_with: VersionVector::new(),
-        });
+        let running = "a:ffffffffffffffff:0".parse().unwrap();
+        let findings = StartFindings {
+            stored: None,
+            running,
+            cause: None,
+            needs_transfer: false,
+            has_joined_group: false,
+            role: StartRole::Member,
+        };
+        let context =
+            LossContext { catalog: &Catalog::default(), applied: &VersionVector::new(), now_ms: 0 };
+        let losses = Arc::new(LossStatus::new(running, Arc::clone(&disk)));
+        *losses.tracker() = LossTracker::start(LossEvidence::default(), findings, context);
         // A folder with the name of the record's file makes its write fail.
         disk.create_folder("agreement").unwrap();
 
         write_record(Arc::clone(&disk), Arc::default(), Some(&losses)).await.unwrap_err();
-        let stored = unrecorded_losses::read(&*disk).unwrap();
-        let causes: Vec<_> = stored.losses.iter().map(|loss| loss.cause).collect();
+        let stored = loss_evidence::read(&*disk).unwrap();
+        let causes: Vec<_> = stored.unrecorded.iter().map(|loss| loss.cause).collect();
         assert_eq!(causes, [LossCause::Empty]);
     }
 }

@@ -171,7 +171,10 @@ impl Homes {
         deadline: Instant,
     ) -> Result<HomeReport, RequestError> {
         let home = table.shape.strategy.home().ok_or(NO_HOME)?;
-        let losses = self.replicas.losses.all(self.replicas.own, &self.replicas.views);
+        let losses = self
+            .replicas
+            .losses
+            .consult(&self.replicas.views, |tracker, context| tracker.all(context));
         let view = self.replicas.views.load_full();
         let merging = ends.iter().filter(|end| end.cut.is_none());
         let loss = merging.filter_map(|end| losses.latest_of(end.replica, view.vector())).max();

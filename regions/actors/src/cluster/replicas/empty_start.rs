@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 use tombolo_protocol::Probe;
 use tombolo_storage::disk::Disk;
-use tombolo_storage::{EmptyStart, with_causes};
+use tombolo_storage::{MarkerFile, with_causes};
 
 use super::{RETRY, Replicas};
 use crate::host;
@@ -41,7 +41,7 @@ impl Replicas {
             sleep(RETRY).await;
         }
         tracing::info!("the region has a peer's data or has heard every member");
-        let cleared = host::blocking(move || EmptyStart::clear(&*disk)).await;
+        let cleared = host::blocking(move || MarkerFile::EMPTY_START.clear(&*disk)).await;
         if let Ok(Err(error)) = cleared {
             tracing::warn!(
                 error = with_causes(&error),

@@ -9,7 +9,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout_at};
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Probe, ProbeReply};
-use tombolo_replication::{ItemKey, Loss};
+use tombolo_replication::ItemKey;
 use tombolo_storage::View;
 
 use super::Replicas;
@@ -193,13 +193,6 @@ impl Replicas {
         probed.counts && self.wait_until_applied(&probed.reply.vector, deadline).await
     }
 
-    /// Returns true if this region has lost writes, and could have recorded that, but has not yet.
-    fn owes_loss_record(&self) -> bool {
-        let view = self.views.load();
-        view.catalog().gate().allows(Loss::PROTOCOL_MIN)
-            && self.losses.notice(&view).has_loss_of(self.own.region)
-    }
-
     /// Returns the changes to `item` in `view`, or the whole vector without an item.
     pub async fn changes(
         view: &Arc<View>,
@@ -238,8 +231,11 @@ impl Replicas {
         }
         // Read these before the vector, which then has the changes of a peer that is no longer awaited.
         headers.extend(self.awaited_headers());
-        let may_lack_writes = self.has_amnesia() || self.owes_loss_record();
-        let status = if may_lack_writes { NOT_AUTHORITATIVE } else { ANSWERED };
+        let counts = self.losses.consult(&self.views, |tracker, context| {
+            tracker.handle_changes(context);
+            tracker.counts(context.catalog)
+        });
+        let status = if counts { ANSWERED } else { NOT_AUTHORITATIVE };
         match self.reply_to(body).await {
             Ok(body) => ForwardReply { status, headers, body },
             Err(error) => self.refuse(from, &*error),

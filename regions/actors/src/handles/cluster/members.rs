@@ -44,7 +44,10 @@ impl Cluster<'_> {
 
     /// Returns the events that may have lost acknowledged writes, with those that this region has yet to record.
     pub fn losses(self) -> LossRecords {
-        self.0.membership_status.losses.all(self.0.replica(), &self.0.views)
+        self.0
+            .membership_status
+            .losses
+            .consult(&self.0.views, |tracker, context| tracker.all(context))
     }
 
     /// Returns the members with their pending confirmations.

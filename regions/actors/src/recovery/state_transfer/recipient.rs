@@ -273,7 +273,8 @@ impl TransferRecipient {
             return;
         }
         for (origin, _) in lost.iter().filter(|(origin, _)| !origin.is_agreed()) {
-            self.losses.add_partial_copy(origin.region);
+            self.losses.tracker().handle_partial_copy(origin.region, self.losses.now_ms());
+            self.losses.added.notify_one();
         }
         // The recorder of losses repeats a write that has failed.
         if let Err(error) = self.losses.store().await {

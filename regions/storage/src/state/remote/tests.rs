@@ -268,6 +268,6 @@ fn a_follower_is_incomplete_until_the_end_of_a_state_transfer_is_confirmed() {
     region.overlay.stage_catalog(region.leader.catalog()).unwrap();
     commit(&mut region);
     assert_eq!([renew(), renew(), renew()], [false, false, true]);
-    crate::Amnesia::mark(&records).unwrap();
+    crate::MarkerFile::AMNESIA.set(&records).unwrap();
     assert!(follower.poll().unwrap().has_new_records);
 }

@@ -1,14 +1,15 @@
-//! This file keeps the [losses that the journal does not hold yet](UnrecordedLosses). It exists only while there are any.
+//! Two files keep the [evidence of losses](LossEvidence) that the journal does not hold yet: the marker of amnesia, and a
+//! list. Each exists only while it has something to tell.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use tombolo_causality::ReplicaId;
-use tombolo_replication::{Loss, LossCause, Suspicion, UnrecordedLosses};
+use tombolo_replication::{Loss, LossCause, LossEvidence, Suspicion};
 
-use crate::StorageError;
 use crate::disk::Disk;
 use crate::records::small_file;
+use crate::{MarkerFile, StorageError};
 
 const FILE: &str = "unrecorded-losses";
 const WHAT: &str = "invalid file of unrecorded losses";
@@ -27,10 +28,14 @@ struct StoredSuspicion {
     started_with: BTreeMap<String, u64>,
 }
 
-/// Reads the file. A missing one is empty.
-pub fn read(disk: &dyn Disk) -> Result<UnrecordedLosses, StorageError> {
+/// Reads the evidence. Without files, there is none.
+pub fn read(disk: &dyn Disk) -> Result<LossEvidence, StorageError> {
     let File { losses, suspicion } = small_file::read_toml(disk, FILE, WHAT)?.unwrap_or_default();
-    Ok(UnrecordedLosses { losses, suspicion: suspicion.map(parse).transpose()? })
+    Ok(LossEvidence {
+        has_amnesia: MarkerFile::AMNESIA.is_set(disk)?,
+        unrecorded: losses,
+        suspicion: suspicion.map(parse).transpose()?,
+    })
 }
 
 fn parse(stored: StoredSuspicion) -> Result<Suspicion, StorageError> {
@@ -44,17 +49,24 @@ fn parse(stored: StoredSuspicion) -> Result<Suspicion, StorageError> {
     Ok(Suspicion { replica: replica(&stored.replica)?, cause: stored.cause, started_with })
 }
 
-/// Replaces or removes the file; durable at return.
-pub fn write(disk: &dyn Disk, unrecorded: &UnrecordedLosses) -> Result<(), StorageError> {
-    if unrecorded.is_empty() {
+/// Replaces the evidence; durable at return.
+///
+/// The marker comes first. Once the list has turned a suspicion into a loss, no start would begin the amnesia again.
+pub fn write(disk: &dyn Disk, evidence: &LossEvidence) -> Result<(), StorageError> {
+    if evidence.has_amnesia {
+        MarkerFile::AMNESIA.set(disk)?;
+    } else {
+        MarkerFile::AMNESIA.clear(disk)?;
+    }
+    if evidence.unrecorded.is_empty() && evidence.suspicion.is_none() {
         return small_file::remove(disk, FILE).map_err(StorageError::Disk);
     }
-    let suspicion = unrecorded.suspicion.as_ref().map(|it| StoredSuspicion {
+    let suspicion = evidence.suspicion.as_ref().map(|it| StoredSuspicion {
         replica: it.replica.to_string(),
         cause: it.cause,
         started_with: it.started_with.iter().map(|(of, seq)| (of.to_string(), seq)).collect(),
     });
-    small_file::replace_toml(disk, FILE, &File { losses: unrecorded.losses.clone(), suspicion })
+    small_file::replace_toml(disk, FILE, &File { losses: evidence.unrecorded.clone(), suspicion })
 }
 
 #[cfg(test)]
@@ -63,19 +75,25 @@ mod tests {
     use crate::disk::RealDisk;
 
     #[test]
-    fn unrecorded_losses_round_trip_and_none_leave_no_file() {
+    fn evidence_round_trips_and_none_leaves_no_file() {
         let folder = tempfile::tempdir().unwrap();
         let disk = RealDisk::open(folder.path()).unwrap();
         let replica: ReplicaId = "a:ffffffffffffffff:0".parse().unwrap();
         let started_with = [(replica, 3)].into_iter().collect();
-        let unrecorded = UnrecordedLosses {
-            losses: vec![Loss { at_ms: 7, region: replica.region, cause: LossCause::RolledBack }],
+        let evidence = LossEvidence {
+            has_amnesia: true,
+            unrecorded: vec![Loss {
+                at_ms: 7,
+                region: replica.region,
+                cause: LossCause::RolledBack,
+            }],
             suspicion: Some(Suspicion { replica, cause: LossCause::Outdated, started_with }),
         };
-        write(&disk, &unrecorded).unwrap();
-        assert_eq!(read(&disk).unwrap(), unrecorded);
+        write(&disk, &evidence).unwrap();
+        assert_eq!(read(&disk).unwrap(), evidence);
 
-        write(&disk, &UnrecordedLosses::default()).unwrap();
-        assert!(!disk.exists(FILE).unwrap() && read(&disk).unwrap().is_empty());
+        write(&disk, &LossEvidence::default()).unwrap();
+        assert!(!disk.exists(FILE).unwrap());
+        assert_eq!(read(&disk).unwrap(), LossEvidence::default());
     }
 }
