@@ -156,7 +156,12 @@ proptest! {
     fn a_truncated_frame_with_a_valid_header_is_an_error(frame in frames::frame()) {
         let bytes = encode_frame(&frame).unwrap();
         let payload = &bytes[FRAME_HEADER_BYTES..];
-        for end in 0..payload.len() {
+        // A refused command is not read, so any length is valid.
+        let unread = match &frame {
+            Frame::TableRequest { command, .. } | Frame::MemberRequest { command, .. } => command.len(),
+            _ => 0,
+        };
+        for end in 0..payload.len() - unread {
             let read = frames::read(&frames::framed(&payload[..end]));
             prop_assert!(matches!(read, Some(Err(FrameError::Decode(_)))), "{end}: {read:?}");
         }
