@@ -106,6 +106,7 @@ pub use campaign::{
 pub use coverage::{Coverage, FaultKind, PathKind};
 pub use invariant::{Invariant, Violation};
 pub use mutant::Mutant;
+pub use oracle::{ModelItem, ModelWrite, OracleCell, WriteContext};
 pub use plan::{FixedChoices, Tuning, Workload, WorldPlan};
 pub use random::Random;
 pub use scenario::Scenario;

@@ -41,8 +41,9 @@ pub(crate) enum CellValue {
 
 /// The effect of one change on a cell.
 #[derive(Clone, Debug)]
-pub(crate) struct ModelWrite {
-    pub(crate) dot: Dot,
+pub struct ModelWrite {
+    /// The change.
+    pub dot: Dot,
     pub(crate) time: Time,
     pub(crate) wrote: CellValue,
     /// The writes that were visible to its author, which it replaces.
@@ -64,17 +65,19 @@ pub(crate) struct LastDecision {
 
 /// All writes to one value, and the rule that resolves them.
 #[derive(Clone, Debug)]
-pub(crate) struct OracleCell {
+pub struct OracleCell {
     pub(crate) rule: WinnerRule,
     pub(crate) writes: Vec<ModelWrite>,
 }
 
 impl ModelWrite {
-    fn is_on(&self) -> bool {
+    /// Returns true unless it deletes, disables or removes.
+    pub fn is_on(&self) -> bool {
         self.wrote != CellValue::Nothing
     }
 
-    fn value(&self) -> Option<&JsonText> {
+    /// Returns the value that it gives a register.
+    pub fn value(&self) -> Option<&JsonText> {
         match &self.wrote {
             CellValue::Value(value) => value.as_ref(),
             CellValue::Nothing => None,
@@ -104,7 +107,7 @@ impl OracleCell {
     }
 
     /// Returns the unreplaced writes that are still in effect.
-    pub(crate) fn live(&self, seen: &VersionVector) -> Vec<&ModelWrite> {
+    pub fn live(&self, seen: &VersionVector) -> Vec<&ModelWrite> {
         let settled = self.settled(seen);
         let mut live = self.unreplaced(seen);
         live.retain(|write| outcome(&settled, write) == Outcome::Open);
@@ -148,7 +151,7 @@ impl OracleCell {
     ///
     /// A later concurrent decision does not affect this. Among writes of equal value, the one settled first
     /// counts.
-    pub(crate) fn restored(&self, by: Dot, seen: &VersionVector) -> Option<Dot> {
+    pub fn restored(&self, by: Dot, seen: &VersionVector) -> Option<Dot> {
         let settled = self.settled(seen);
         let restored = LastDecision { by, outcome: Outcome::Restored };
         let left = self.unreplaced(seen);
@@ -172,7 +175,7 @@ impl OracleCell {
     }
 
     /// Returns the winning write, or the latest of several.
-    pub(crate) fn winner(&self, seen: &VersionVector) -> Option<&ModelWrite> {
+    pub fn winner(&self, seen: &VersionVector) -> Option<&ModelWrite> {
         let ever = self.all(seen).filter(|write| !write.only_replaces);
         match self.rule {
             WinnerRule::First => {
@@ -216,7 +219,7 @@ impl OracleCell {
 
     /// Returns the conflicts with their outcomes: unreplaced writes that lose now, or lost when they were
     /// settled.
-    pub(crate) fn records(&self, seen: &VersionVector) -> Vec<(&ModelWrite, Outcome)> {
+    pub fn records(&self, seen: &VersionVector) -> Vec<(&ModelWrite, Outcome)> {
         let Some(winner) = self.winner(seen) else { return Vec::new() };
         let settled = self.settled(seen);
         let all = self.unreplaced(seen).into_iter();

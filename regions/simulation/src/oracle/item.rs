@@ -1,4 +1,6 @@
 //! The item model derives the visible values and conflicts of any data type from its operations.
+//!
+//! It judges simulated regions and real processes. A resolver's kind only picks the rule: the model calls no resolver.
 
 #![warn(clippy::wildcard_enum_match_arm)]
 
@@ -14,21 +16,25 @@ use super::cell::{CellValue, ModelWrite, OracleCell, Time, WinnerRule};
 
 /// The dot, time and causal context of a write.
 #[derive(Clone, Debug)]
-pub(crate) struct WriteContext {
-    pub(crate) dot: Dot,
-    pub(crate) time: Time,
-    pub(crate) seen: VersionVector,
+pub struct WriteContext {
+    /// The write's change.
+    pub dot: Dot,
+    /// Its stamp, replica and sequence, which order all writes.
+    pub time: Time,
+    /// The changes that its author had applied.
+    pub seen: VersionVector,
     /// The version in the write's condition, which it replaces.
-    pub(crate) if_match: Option<VersionVector>,
+    pub if_match: Option<VersionVector>,
     /// The author's collection horizon. Versions no longer include tombstones below it.
-    pub(crate) horizon: VersionVector,
+    pub horizon: VersionVector,
     /// The collection horizon when a rewritten change arrived. Tombstones below it are gone everywhere and
     /// cannot win, even if the author had not seen them.
-    pub(crate) arrival_horizon: VersionVector,
+    pub arrival_horizon: VersionVector,
 }
 
+/// All writes to one item, from all regions.
 #[derive(Clone, Debug)]
-pub(crate) struct ModelItem {
+pub struct ModelItem {
     data_type: DataType,
     rule: WinnerRule,
     /// The cell of a register or flag.
@@ -43,7 +49,8 @@ pub(crate) struct ModelItem {
 }
 
 impl ModelItem {
-    pub(crate) fn new(data_type: DataType, resolver: ResolverKind) -> Self {
+    /// Returns an item without writes.
+    pub fn new(data_type: DataType, resolver: ResolverKind) -> Self {
         let rule = match resolver {
             ResolverKind::FirstWriteWins => WinnerRule::First,
             ResolverKind::Siblings | ResolverKind::Custom => WinnerRule::All,
@@ -65,10 +72,16 @@ impl ModelItem {
     }
 
     /// Returns the visible values as JSON, siblings earliest first. Empty if the item is absent.
-    pub(crate) fn visible(&self, seen: &VersionVector) -> Vec<String> {
+    pub fn visible(&self, seen: &VersionVector) -> Vec<String> {
         let exists = !self.exists.live(seen).is_empty();
         match self.data_type {
             DataType::Counter if exists => vec![self.sum(seen).to_string()],
+            // A deletion also discards concurrent increments. The model never creates such a counter again.
+            DataType::BoundedCounter
+                if exists && !self.resets.iter().any(|(dot, _)| seen.contains(dot)) =>
+            {
+                vec![self.sum(seen).to_string()]
+            }
             DataType::Set if exists => {
                 let present = self.elements.iter().filter(|(_, cell)| is_on(cell, seen));
                 let present = Element::distinct(present.map(|(element, _)| element.clone()));
@@ -113,14 +126,18 @@ impl ModelItem {
         self.increments.iter().filter(counts).map(|(_, by)| i128::from(*by)).sum()
     }
 
+    /// Returns the cells that can have conflicts: those of a set's elements, and that of the whole item.
+    pub fn cells(&self) -> impl Iterator<Item = (Option<&Element>, &OracleCell)> {
+        let elements = self.elements.iter().map(|(element, cell)| (Some(element), cell));
+        elements.chain([(None, &self.whole)])
+    }
+
     /// Returns the element, dot and outcome of every conflict.
     pub(crate) fn records(
         &self,
         seen: &VersionVector,
     ) -> BTreeSet<(Option<Element>, Dot, Outcome)> {
-        let elements = self.elements.iter().map(|(element, cell)| (Some(element), cell));
-        let cells = elements.chain([(None, &self.whole)]);
-        let records = cells.flat_map(|(element, cell)| {
+        let records = self.cells().flat_map(|(element, cell)| {
             let records = cell.records(seen).into_iter();
             records.map(move |(write, outcome)| (element.cloned(), write.dot, outcome))
         });
@@ -128,7 +145,7 @@ impl ModelItem {
     }
 
     /// Applies an accepted operation.
-    pub(crate) fn apply(&mut self, author: &WriteContext, operation: &Operation) {
+    pub fn apply(&mut self, author: &WriteContext, operation: &Operation) {
         for cell in self.elements.values_mut().chain([&mut self.whole]) {
             let buried = cell.permanently_covered(&author.seen);
             if !buried.is_empty() {
@@ -239,8 +256,7 @@ impl ModelItem {
             | DataType::Document
             | DataType::Revisions
             | DataType::Redis
-            | DataType::Text
-            | DataType::BoundedCounter => {
+            | DataType::Text => {
                 remove(&mut self.whole, author);
             }
             // Deleting a flag also removes its open and settled conflicts.
@@ -249,7 +265,9 @@ impl ModelItem {
                 let left = left.iter().map(|write| write.dot).collect();
                 self.whole.writes.push(replacement(author, left));
             }
-            DataType::Counter => self.resets.push((author.dot, author.seen.clone())),
+            DataType::Counter | DataType::BoundedCounter => {
+                self.resets.push((author.dot, author.seen.clone()));
+            }
             DataType::Set => {
                 for cell in self.elements.values_mut().filter(|cell| is_on(cell, &author.seen)) {
                     remove(cell, author);

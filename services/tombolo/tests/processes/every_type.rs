@@ -1,12 +1,10 @@
 //! Writes every data type under every resolver in three partitioned regions. After healing, each must return
 //! the specified values and list every losing write.
 //!
-//! An independent model of the specification supplies the expected results. It assumes only that later writes
-//! have larger stamps: the test lets the shared clock advance between any two writes.
+//! The simulation's oracle supplies the expected results. The test tells it only that later writes
+//! have larger stamps, and lets the shared clock advance between any two writes.
 
-mod cell;
-mod item;
-mod settlement;
+mod statuses;
 mod tables;
 mod world;
 

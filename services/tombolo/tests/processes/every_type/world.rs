@@ -1,17 +1,15 @@
-//! Applies every operation to both the model and the cluster, and compares the results.
+//! Applies every operation to both the oracle and the cluster, and compares the results.
 
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
-use tombolo_simulation::Random;
+use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId, VersionVector};
+use tombolo_datatypes::{DataType, Element, Operation, SettleAction, Settlement};
+use tombolo_simulation::{ModelItem, ModelWrite, Random, WriteContext};
 
-use super::cell::{ChangeIndex, SeenChanges};
-use super::item::{
-    Author, ELEMENTS, ExpectedStatus, ReferenceItem, ReferenceOperation, STOCK, Type,
-};
-use super::settlement::{PlannedAction, PlannedSettlement};
-use super::tables::{TABLES, TableCase};
+use super::statuses::{self, ExpectedStatus};
+use super::tables::{STOCK, TABLES, TableCase, array_of, path_of};
 use crate::support::{LocalCluster, LocalRegion, NAMES, eventually, item};
 
 /// The items of each table.
@@ -21,12 +19,12 @@ const KEYS: [&str; 3] = ["k0", "k1", "k2"];
 pub(super) struct CheckedCluster {
     pub(super) cluster: LocalCluster,
     pub(super) random: Random,
-    items: BTreeMap<(&'static str, &'static str), ReferenceItem>,
+    items: BTreeMap<(&'static str, &'static str), ModelItem>,
     /// The changes that each region has applied.
-    seen: [SeenChanges; 3],
-    changes: ChangeIndex,
-    /// The id of each conflict, by its losing write. It must never change.
-    conflict_ids: BTreeMap<(String, String, String, ChangeIndex), String>,
+    seen: [VersionVector; 3],
+    changes: u64,
+    /// The id of each conflict, by its path and its losing write. It must never change.
+    conflict_ids: BTreeMap<(&'static str, Dot), String>,
     /// The number of conflicts per table, and of settlements per outcome.
     pub(super) tally: BTreeMap<String, usize>,
 }
@@ -34,8 +32,8 @@ pub(super) struct CheckedCluster {
 /// A conflict of the model, and its expected record.
 struct ExpectedConflict {
     item: (&'static str, &'static str),
-    path: String,
-    lost: ChangeIndex,
+    element: Option<Element>,
+    lost: Dot,
     record: Value,
 }
 
@@ -57,9 +55,9 @@ impl CheckedCluster {
             });
         }
         let items = TABLES.iter().flat_map(|table| {
-            KEYS.map(|key| ((table.name, key), ReferenceItem::new(table.data_type, table.rule)))
+            KEYS.map(|key| ((table.name, key), ModelItem::new(table.data_type, table.resolver)))
         });
-        let world = Self {
+        let mut world = Self {
             random: Random::new(seed),
             items: items.collect(),
             seen: Default::default(),
@@ -68,7 +66,13 @@ impl CheckedCluster {
             tally: BTreeMap::new(),
             cluster,
         };
-        world.cluster.converge();
+        for key in KEYS {
+            let author = world.author(0);
+            let counter = world.items.get_mut(&("bounded_counter", key)).unwrap();
+            counter.apply(&author, &Operation::Increment(STOCK));
+            world.seen[0].learn(author.dot);
+        }
+        world.converge();
         world
     }
 
@@ -115,23 +119,27 @@ impl CheckedCluster {
             // One action in ten is invalid for the conflict's state.
             let is_valid = !self.random.one_in(10);
             let action = match (conflict.record["state"] == "open", is_valid) {
-                (true, true) | (false, false) if self.random.one_in(2) => PlannedAction::Restore,
-                (true, true) | (false, false) => PlannedAction::Dismiss,
-                (true, false) | (false, true) => PlannedAction::Undo,
+                (true, true) | (false, false) if self.random.one_in(2) => SettleAction::Restore,
+                (true, true) | (false, false) => SettleAction::Dismiss,
+                (true, false) | (false, true) => SettleAction::Undo,
             };
-            let path = conflict.path.clone();
-            let lost = conflict.lost;
-            let settlement = ReferenceOperation::Settle(PlannedSettlement { path, lost, action });
+            let (name, state) = match action {
+                SettleAction::Restore => ("restore", "restored"),
+                SettleAction::Dismiss => ("dismiss", "dismissed"),
+                SettleAction::Undo => ("undo", "open"),
+            };
+            let element = conflict.element.clone();
+            let settlement = Operation::Settle(Settlement { element, dot: conflict.lost, action });
             let reply = self.run_on_both(nth, conflict.item, &settlement, &|region| {
-                let path = format!("/v1/conflicts/{id}/{}", action.name());
+                let path = format!("/v1/conflicts/{id}/{name}");
                 region.client().send("POST", &path, &[], b"").unwrap()
             });
             self.count(match reply.0 {
-                ExpectedStatus::Done(_) => action.state(),
+                ExpectedStatus::Done(_) => state,
                 ExpectedStatus::Refused(_, code) => code,
             });
             if reply.0 == ExpectedStatus::Done(200) {
-                let state = json!(action.state());
+                let state = json!(state);
                 assert_eq!((&reply.1["id"], &reply.1["state"]), (&json!(id), &state));
             }
         }
@@ -156,29 +164,38 @@ impl CheckedCluster {
     /// Waits for convergence, and updates the model.
     fn converge(&mut self) {
         self.cluster.converge();
-        let all: SeenChanges = self.seen.iter().flatten().copied().collect();
+        let mut all = VersionVector::new();
+        for seen in &self.seen {
+            all.join(seen);
+        }
         self.seen = std::array::from_fn(|_| all.clone());
     }
 
-    fn request(
-        &mut self,
-        nth: usize,
-        of: (&'static str, &'static str),
-        operation: &ReferenceOperation,
-    ) {
-        let text = |elements: &[usize]| {
-            let texts: Vec<_> = elements.iter().map(|nth| ELEMENTS[*nth].0).collect();
-            format!("[{}]", texts.join(","))
-        };
+    /// Describes the next change of a region to the oracle. Its stamp is above all earlier ones.
+    fn author(&self, nth: usize) -> WriteContext {
+        let replica = ReplicaId::new(RegionId::new(NAMES[nth]).unwrap(), Incarnation(1));
+        let seen = self.seen[nth].clone();
+        let dot = Dot::new(replica, seen.get(&replica) + 1);
+        WriteContext {
+            dot,
+            time: (HybridTimestamp::new(self.changes, 0), replica, dot.seq),
+            seen,
+            if_match: None,
+            horizon: VersionVector::new(),
+            arrival_horizon: VersionVector::new(),
+        }
+    }
+
+    fn request(&mut self, nth: usize, of: (&'static str, &'static str), operation: &Operation) {
         let (method, body) = match operation {
-            ReferenceOperation::Put(value) => ("PUT", value.clone()),
-            ReferenceOperation::PutSet(listed) => ("PUT", text(listed)),
-            ReferenceOperation::Change { added, removed } => {
-                ("PATCH", format!("{{\"add\":{},\"remove\":{}}}", text(added), text(removed)))
-            }
-            ReferenceOperation::Increment(by) => ("PATCH", format!("{{\"increment\":{by}}}")),
-            ReferenceOperation::Delete => ("DELETE", String::new()),
-            ReferenceOperation::Settle(_) => unreachable!("settled by its name"),
+            Operation::Put(value) => ("PUT", value.as_str().to_owned()),
+            Operation::Elements { added, removed } => (
+                "PATCH",
+                format!("{{\"add\":{},\"remove\":{}}}", array_of(added), array_of(removed)),
+            ),
+            Operation::Increment(by) => ("PATCH", format!("{{\"increment\":{by}}}")),
+            Operation::Delete => ("DELETE", String::new()),
+            _ => unreachable!("no table draws {operation:?}"),
         };
         self.run_on_both(nth, of, operation, &|region| {
             region.client().send(method, &item(of.0, of.1), &[], body.as_bytes()).unwrap()
@@ -190,11 +207,12 @@ impl CheckedCluster {
         &mut self,
         nth: usize,
         of: (&'static str, &'static str),
-        operation: &ReferenceOperation,
+        operation: &Operation,
         send: &dyn Fn(&LocalRegion) -> crate::support::HttpReply,
     ) -> (ExpectedStatus, Value) {
-        let author = Author { change: self.changes, region: NAMES[nth], seen: &self.seen[nth] };
-        let expected = self.items.get_mut(&of).unwrap().apply(author, operation);
+        let author = self.author(nth);
+        let model = self.items.get_mut(&of).unwrap();
+        let expected = statuses::apply(table_named(of.0), model, &author, operation);
         let reply = send(self.cluster.all()[nth]);
         // Give each change its own millisecond, so that stamps follow the order of requests.
         let answered_ms = now_ms();
@@ -208,7 +226,7 @@ impl CheckedCluster {
         let code = reply.body["code"].as_str();
         assert_eq!((reply.status, code), record, "{} {of:?} {operation:?} {reply:?}", NAMES[nth]);
         if let ExpectedStatus::Done(_) = expected {
-            self.seen[nth].insert(self.changes);
+            self.seen[nth].learn(author.dot);
             self.changes += 1;
         }
         self.compare_item(nth, of);
@@ -222,7 +240,7 @@ impl CheckedCluster {
         let text = String::from_utf8(reply.bytes).unwrap();
         let begins = match &*expected {
             [] => "{\"type\":".to_owned(),
-            [value] if self.items[&of].data_type == Type::BoundedCounter => {
+            [value] if table_named(of.0).data_type == DataType::BoundedCounter => {
                 format!("{{\"key\":\"{}\",\"value\":{value},\"floor\":0,", of.1)
             }
             [value] => format!("{{\"key\":\"{}\",\"value\":{value},\"version\":", of.1),
@@ -263,35 +281,31 @@ impl CheckedCluster {
         assert_eq!(record, model, "the conflicts of {}", region.name);
         let ids = listed.iter().map(|record| record["id"].as_str().unwrap().to_owned());
         let all: Vec<_> = expected.into_iter().zip(ids).collect();
-        for (ExpectedConflict { item, path, lost, .. }, id) in &all {
-            let named = (item.0.to_owned(), item.1.to_owned(), path.clone(), *lost);
+        for (ExpectedConflict { element, lost, .. }, id) in &all {
+            let named = (path_of(element.as_ref()), *lost);
             let name = self.conflict_ids.entry(named).or_insert_with(|| id.clone());
             assert_eq!(name, id, "one conflict has one name everywhere and always");
         }
         all
     }
 
-    fn expected(&self, seen: &SeenChanges) -> Vec<ExpectedConflict> {
-        let side = |write: &super::cell::ReferenceWrite| match &write.value {
-            Some(value) => {
-                let value: Value = serde_json::from_str(value).unwrap();
-                json!({"value": value, "region": write.region})
+    fn expected(&self, seen: &VersionVector) -> Vec<ExpectedConflict> {
+        let mut expected = Vec::new();
+        for (of, item) in &self.items {
+            for (element, cell) in item.cells() {
+                let side = |write| expected_side(table_named(of.0).data_type, element, write);
+                for (lost, state) in cell.records(seen) {
+                    let record = json!({
+                        "table": of.0, "key": of.1, "path": path_of(element),
+                        "lost": side(lost), "kept": side(cell.winner(seen).unwrap()),
+                        "state": state.name(),
+                    });
+                    let element = element.cloned();
+                    expected.push(ExpectedConflict { item: *of, element, lost: lost.dot, record });
+                }
             }
-            None => json!({"deleted": true, "region": write.region}),
-        };
-        let all = self.items.iter().flat_map(|(of, item)| {
-            item.conflicts(seen).into_iter().map(|conflict| ExpectedConflict {
-                item: *of,
-                path: conflict.path.to_owned(),
-                lost: conflict.lost.change,
-                record: json!({
-                    "table": of.0, "key": of.1, "path": conflict.path,
-                    "lost": side(conflict.lost), "kept": side(conflict.kept),
-                    "state": conflict.state.name(),
-                }),
-            })
-        });
-        all.collect()
+        }
+        expected
     }
 
     fn count(&mut self, what: &str) {
@@ -300,6 +314,25 @@ impl CheckedCluster {
 
     fn below(&mut self, bound: usize) -> usize {
         usize::try_from(self.random.below(bound as u64)).unwrap()
+    }
+}
+
+fn table_named(name: &str) -> &'static TableCase {
+    TABLES.iter().find(|table| table.name == name).unwrap()
+}
+
+/// Returns a write as a conflict shows it under `lost` or `kept`.
+fn expected_side(data_type: DataType, element: Option<&Element>, write: &ModelWrite) -> Value {
+    let region = write.dot.replica.region.as_str();
+    if data_type == DataType::Flag {
+        return json!({"value": write.is_on(), "region": region});
+    }
+    match write.value().or(element.map(Element::text)).filter(|_| write.is_on()) {
+        Some(text) => {
+            let value: Value = serde_json::from_str(text.as_str()).unwrap();
+            json!({"value": value, "region": region})
+        }
+        None => json!({"deleted": true, "region": region}),
     }
 }
 
