@@ -19,9 +19,9 @@ use tombolo_replication::request::{
 use tombolo_replication::{ItemKey, Key, SpanContext};
 use tombolo_resolvers::VisibleItem;
 
+use crate::bug::Bug;
 use crate::coverage::PathKind;
 use crate::events::{Events, ObservedEvent};
-use crate::mutant::Mutant;
 use crate::network::RegionIndex;
 use crate::oracle::WriteRequestRecord;
 use crate::redis_server::SimulatedRedis;
@@ -57,7 +57,7 @@ pub(crate) struct SimulatedApi {
     pub(crate) redis: Arc<SimulatedRedis>,
     index: RegionIndex,
     events: Events,
-    mutant: Option<Mutant>,
+    bug: Option<Bug>,
 }
 
 /// Sends the reply when dropped. If no reply was set, the outcome is unknown.
@@ -95,10 +95,10 @@ impl SimulatedApi {
     pub(crate) fn new(
         (region, index): (Region, RegionIndex),
         events: Events,
-        mutant: Option<Mutant>,
+        bug: Option<Bug>,
     ) -> Arc<Self> {
-        let redis = SimulatedRedis::start(&region, index, events.clone(), mutant);
-        let api = Arc::new(Self { region, redis, index, events, mutant });
+        let redis = SimulatedRedis::start(&region, index, events.clone(), bug);
+        let api = Arc::new(Self { region, redis, index, events, bug });
         let handler: Arc<dyn ForwardHandler> = Arc::<Self>::clone(&api);
         api.region.peers().set_forward_handler(&handler);
         api
@@ -109,7 +109,7 @@ impl SimulatedApi {
         let number = request.number;
         let mut asked = ReplyGuard { events: self.events.clone(), client, number, reply: None };
         let mut context = ClientContext::new(Hop::First, request.session.clone());
-        if self.mutant == Some(Mutant::SessionIgnored) {
+        if self.bug == Some(Bug::SessionIgnored) {
             context.session = Session::new();
         }
         let required = request.consistency.level().required(&context.session);
@@ -272,7 +272,7 @@ impl SimulatedApi {
             request,
             by,
         }));
-        if self.mutant == Some(Mutant::RetryDoneTwice) {
+        if self.bug == Some(Bug::RetryDoneTwice) {
             options.identity = None;
         }
         options.span = Some(span(by.0, by.1));

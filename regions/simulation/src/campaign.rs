@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use crate::bug::Bug;
 use crate::coverage::{Coverage, FaultKind};
 use crate::invariant::{Invariant, Violation};
-use crate::mutant::Mutant;
 use crate::plan::WorldPlan;
 use crate::scenario::Scenario;
 use crate::world::{WorldOutcome, run};
@@ -123,27 +123,21 @@ pub struct HuntResult {
     pub worlds: u64,
 }
 
-/// Searches the worlds of its scenario for a bug planted outside the region.
-pub fn hunt_mutant(mutant: Mutant, seeds: impl Iterator<Item = u64>) -> HuntResult {
-    let Some(scenario) = Scenario::named(mutant.scenario()) else {
-        return HuntResult { by: None, worlds: 0 };
-    };
-    let planted = |plan: &WorldPlan| run(&WorldPlan { mutant: Some(mutant), ..plan.clone() });
-    hunt(seeds, |seed| scenario.plan(seed), planted)
-}
-
-/// Runs worlds with a bug until one violates an invariant (other than `Alive`) and passes without the bug.
-/// `planted` runs a world with the bug.
-pub fn hunt(
-    seeds: impl Iterator<Item = u64>,
-    world: impl Fn(u64) -> WorldPlan,
-    planted: impl Fn(&WorldPlan) -> WorldOutcome,
-) -> HuntResult {
+/// Plants `bug` in the worlds of its scenario, until one violates an invariant (other than `Alive`) and passes
+/// without the bug. A bug inside the region needs the feature `planted-bugs`, or it is never found.
+pub fn hunt(bug: Bug, seeds: impl Iterator<Item = u64>) -> HuntResult {
     let mut worlds = 0;
+    let Some(scenario) = bug.scenario().and_then(Scenario::named) else {
+        return HuntResult { by: None, worlds };
+    };
     for seed in seeds {
         worlds += 1;
-        let plan = world(seed);
-        let violation = planted(&plan).violation;
+        let plan = scenario.plan(seed);
+        let violation = {
+            #[cfg(feature = "planted-bugs")]
+            let _planted = bug.plant();
+            run(&WorldPlan { bug: Some(bug), ..plan.clone() }).violation
+        };
         if let Some(violation) = violation.filter(|found| found.invariant != Invariant::Alive)
             && run(&plan).violation.is_none()
         {

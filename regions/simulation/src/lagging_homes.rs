@@ -6,8 +6,6 @@ use std::sync::Arc;
 use tokio::time::sleep;
 use tombolo_causality::Session;
 use tombolo_datatypes::{JsonText, Operation};
-#[cfg(feature = "planted-bugs")]
-use tombolo_region::planted::{Bug, plant};
 use tombolo_region::{Client, ClientContext, Region, RequestError};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{ErrorCode, ItemWrite, WriteOptions};
@@ -182,10 +180,8 @@ fn a_rolling_restart_beside_a_backlog_leaves_the_table_a_serving_home() {
 }
 
 #[cfg(feature = "planted-bugs")]
-#[test]
-fn a_lag_that_is_ignored_is_found() {
-    let _planted = plant(Bug::LagIgnored);
-    assert!(!serves_through_rolling_restart(SEMI_SYNC, FIRST));
+pub(crate) fn table_is_left_without_a_serving_home() -> bool {
+    !serves_through_rolling_restart(SEMI_SYNC, FIRST)
 }
 
 #[test]

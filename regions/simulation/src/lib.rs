@@ -16,6 +16,7 @@
 
 mod api;
 mod application;
+mod bug;
 mod campaign;
 #[cfg(test)]
 mod claims;
@@ -48,7 +49,6 @@ mod lost_donors;
 #[cfg(feature = "planted-bugs")]
 mod low_cuts;
 mod machine;
-mod mutant;
 mod network;
 mod oracle;
 mod plan;
@@ -99,13 +99,12 @@ mod write_pipeline;
 mod write_stops;
 
 pub use self::strategies::Weakening;
+pub use bug::Bug;
 pub use campaign::{
-    CampaignSummary, FailedWorld, HuntResult, campaign, direct, hunt, hunt_mutant, known_seeds,
-    shrink,
+    CampaignSummary, FailedWorld, HuntResult, campaign, direct, hunt, known_seeds, shrink,
 };
 pub use coverage::{Coverage, FaultKind, PathKind};
 pub use invariant::{Invariant, Violation};
-pub use mutant::Mutant;
 pub use oracle::{ModelItem, ModelWrite, OracleCell, WriteContext};
 pub use plan::{FixedChoices, Tuning, Workload, WorldPlan};
 pub use random::Random;

@@ -3,8 +3,6 @@
 use core::time::Duration;
 
 use tombolo_causality::{Session, TaggedVector};
-#[cfg(feature = "planted-bugs")]
-use tombolo_region::planted::{Bug, plant};
 use tombolo_region::{Client, ClientContext, Region};
 use tombolo_replication::leader::Condition;
 use tombolo_replication::read_router::Hop;
@@ -134,11 +132,9 @@ fn the_version_of_a_given_up_write_is_refused_in_every_region() {
 }
 
 #[cfg(feature = "planted-bugs")]
-#[test]
-fn a_given_up_version_that_is_accepted_is_found() {
-    let _planted = plant(Bug::GivenUpVersionAccepted);
+pub(crate) fn given_up_version_matches() -> bool {
     let GivenUp { cluster, lost, .. } = give_up();
-    assert_eq!(write_on(&cluster, RECIPIENT, LOST, &lost), Ok(()));
+    write_on(&cluster, RECIPIENT, LOST, &lost).is_ok()
 }
 
 #[test]

@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use tombolo_causality::Session;
 use tombolo_datatypes::{DataType, Operation};
-use tombolo_region::planted::{Bug, plant};
 use tombolo_region::{Client, ClientContext, Region, RequestError, SubmitError, VerifyError};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{ItemWrite, Ttl, WriteOptions};
@@ -16,10 +15,10 @@ use tombolo_replication::{
     TableGroupName,
 };
 
-use crate::WorldPlan;
 use crate::disk::SimulatedDisk;
 use crate::network::RegionIndex;
 use crate::test_cluster::{Cluster, names};
+use crate::{Bug, WorldPlan};
 
 const HOME: RegionIndex = 0;
 const FOLLOWER: RegionIndex = 1;
@@ -267,7 +266,7 @@ fn a_home_stops_if_its_follower_is_put_back_and_takes_over() {
 
 #[test]
 fn a_region_that_ignores_a_cut_below_its_commits_is_found() {
-    let _bug = plant(Bug::LowCutIgnored);
+    let _bug = Bug::LowCutIgnored.plant();
     let bank = after_follower_is_put_back();
     assert_eq!(bank.serving(), ALL);
     assert_eq!(ALL.map(|at| bank.balances(at)), [[50, 40], OPENING, OPENING]);

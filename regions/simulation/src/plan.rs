@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 
 pub use self::draw::FixedChoices;
 pub use self::workload::Workload;
+use crate::bug::Bug;
 use crate::coverage::FaultKind;
-use crate::mutant::Mutant;
 use crate::network::{NetworkConditions, RegionIndex};
 use crate::scenario::Scenario;
 use crate::strategies::Weakening;
@@ -71,8 +71,8 @@ pub struct WorldPlan {
     pub first_protocols: &'static [u8],
     /// True if the world keeps an event log. This does not affect the run.
     pub logs_events: bool,
-    /// The planted bug, if any.
-    pub mutant: Option<Mutant>,
+    /// The planted bug, if any. Only [`hunt`](crate::hunt) also turns on the hook of one inside the region.
+    pub bug: Option<Bug>,
     /// A guarantee that the strategies workload does not request.
     pub weakening: Option<Weakening>,
     pub(crate) workload: Workload,
@@ -119,7 +119,7 @@ impl WorldPlan {
             fault_every_ms: 20_000,
             first_protocols: &[],
             logs_events: false,
-            mutant: None,
+            bug: None,
             weakening: None,
             workload: Workload::Sessions,
             write_concern: 1,

@@ -15,9 +15,9 @@ use tombolo_region::{ForwardAnswer, ForwardHandler, ForwardRequest, Region};
 use tombolo_replication::request::ErrorCode;
 use tombolo_resp::{Bytes, Reply};
 
+use crate::bug::Bug;
 use crate::coverage::PathKind;
 use crate::events::{Events, ObservedEvent};
-use crate::mutant::Mutant;
 use crate::network::RegionIndex;
 
 /// The script that reads its first key by the command in `ARGV`, deletes it, and pushes what it has read to its second.
@@ -31,7 +31,7 @@ pub(crate) const LONG_DISCARD: &str = "long-discard";
 pub(crate) struct SimulatedRedis {
     executor: Arc<Executor>,
     combiner: Combiner,
-    mutant: Option<Mutant>,
+    bug: Option<Bug>,
 }
 
 /// A frontend that defines no tables and has no subscribers.
@@ -42,7 +42,7 @@ pub(crate) struct BareFrontend;
 struct PathObserver {
     region: RegionIndex,
     events: Events,
-    mutant: Option<Mutant>,
+    bug: Option<Bug>,
 }
 
 impl SimulatedRedis {
@@ -51,12 +51,12 @@ impl SimulatedRedis {
         region: &Region,
         index: RegionIndex,
         events: Events,
-        mutant: Option<Mutant>,
+        bug: Option<Bug>,
     ) -> Arc<Self> {
-        let observer = Box::new(PathObserver { region: index, events, mutant });
+        let observer = Box::new(PathObserver { region: index, events, bug });
         let executor =
             Executor::new(region.restricted(), discard, Arc::new(BareFrontend), observer);
-        let server = Arc::new(Self { executor, combiner: Combiner::default(), mutant });
+        let server = Arc::new(Self { executor, combiner: Combiner::default(), bug });
         let handler: Arc<dyn ForwardHandler> = Arc::<Self>::clone(&server);
         region.peers().set_command_handler(&handler);
         server
@@ -72,7 +72,7 @@ impl SimulatedRedis {
 
 impl ForwardHandler for SimulatedRedis {
     fn answer(self: Arc<Self>, _: RegionId, mut request: ForwardRequest) -> ForwardAnswer {
-        if self.mutant == Some(Mutant::ResendKeyIgnored)
+        if self.bug == Some(Bug::ResendKeyIgnored)
             && let Some(body) = without_key(&request.body)
         {
             request.body = body;
@@ -118,7 +118,7 @@ impl ExecutionObserver for PathObserver {
 
     fn combined(&self, replies: &mut Vec<Reply>) {
         self.record(PathKind::RedisCombined);
-        if self.mutant == Some(Mutant::CombinedReplyDropped) {
+        if self.bug == Some(Bug::CombinedReplyDropped) {
             replies.pop();
         }
     }

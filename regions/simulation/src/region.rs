@@ -18,12 +18,12 @@ use tombolo_storage::disk::Disk;
 use tombolo_storage::{StorageError, View, with_causes};
 
 use crate::api::SimulatedApi;
+use crate::bug::Bug;
 use crate::disk::{DiskFault, Lie, SimulatedDisk};
 use crate::engine::SimulatedEngine;
 use crate::env::WorldEnv;
 use crate::events::{Events, ObservedEvent, ProcessId};
 use crate::machine::{Hardware, Machine};
-use crate::mutant::Mutant;
 use crate::network::RegionIndex;
 use crate::plan::{Workload, WorldPlan};
 use crate::wire::Wire;
@@ -148,8 +148,8 @@ impl SimulatedRegion {
 
     /// Starts a process on the directory.
     pub(crate) fn start(&mut self, env: &mut WorldEnv, handles: &WorldHandles) {
-        let mutant = env.plan.mutant;
-        if mutant == Some(Mutant::DroppedSync) {
+        let bug = env.plan.bug;
+        if bug == Some(Bug::DroppedSync) {
             self.disk.inject(DiskFault::Lie(Lie::SyncData));
         }
         handles.wire.on_process_start(self.index, self.protocols);
@@ -169,7 +169,7 @@ impl SimulatedRegion {
             });
             Box::pin(
                 self.nodes
-                    .get_or_insert_with(|| SimulatedNodes::new(seed, mutant))
+                    .get_or_insert_with(|| SimulatedNodes::new(seed, bug))
                     .start(settings, spare),
             )
         } else {
@@ -186,7 +186,7 @@ impl SimulatedRegion {
                 Arc::new(CommitObserver { region: process.region, events: events.clone() });
             let observer: Arc<dyn Observer> = Arc::<CommitObserver>::clone(&commit_observer);
             region.data().set_observer(&observer);
-            let api = SimulatedApi::new((region.clone(), process.region), events.clone(), mutant);
+            let api = SimulatedApi::new((region.clone(), process.region), events.clone(), bug);
             let opened = OpenedRegion { region: region.clone(), api, _observer: commit_observer };
             events.push(ObservedEvent::Started(process, Ok(opened)));
             region.health().failed().await;

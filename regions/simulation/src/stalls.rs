@@ -5,15 +5,15 @@
 use core::time::Duration;
 
 use tombolo_region::Region;
-use tombolo_region::planted::{Bug, Planted, plant};
+use tombolo_region::planted::Planted;
 use tombolo_replication::Strategy;
 use tombolo_settings::Settings;
 use tombolo_storage::disk::Disk;
 
-use crate::WorldPlan;
 use crate::disk::SimulatedDisk;
 use crate::network::{Narrowing, RegionIndex};
 use crate::test_cluster::{Cluster, TABLE, shorten_journal};
+use crate::{Bug, WorldPlan};
 
 const AUTHOR: RegionIndex = 0;
 const RELAY: RegionIndex = 1;
@@ -88,6 +88,12 @@ fn assert_converges(cluster: &Cluster) {
     assert!((1..cluster.regions.len()).all(|at| items(cluster, at) == items(cluster, 0)));
 }
 
+pub(crate) fn stall_lasts() -> bool {
+    let cluster = fall_behind(AUTHOR, BEHIND, AUTHOR);
+    cluster.wait(STALL_MS);
+    items(&cluster, BEHIND) < items(&cluster, AUTHOR)
+}
+
 /// Shows that `behind` lacks items of `ahead` while `bug` is planted, and gets them afterwards.
 fn assert_stalls_and_heals(
     cluster: &Cluster,
@@ -106,7 +112,7 @@ fn assert_stalls_and_heals(
 /// the changes, but is asked only for those of a silent author.
 #[test]
 fn a_stalled_region_asks_a_peer_that_it_had_no_reason_to_ask() {
-    let bug = plant(Bug::StallIgnored);
+    let bug = Bug::StallIgnored.plant();
     let cluster = fall_behind(AUTHOR, BEHIND, AUTHOR);
     assert_stalls_and_heals(&cluster, bug, BEHIND, AUTHOR);
     assert!(cluster.regions[BEHIND].metrics().stalls.get() > 0);
@@ -116,7 +122,7 @@ fn a_stalled_region_asks_a_peer_that_it_had_no_reason_to_ask() {
 /// The relay's report of its truncated journal starts no transfer, because the author seems to have a log.
 #[test]
 fn a_stalled_region_takes_a_state_if_the_only_log_cannot_reach_it() {
-    let bug = plant(Bug::StallIgnored);
+    let bug = Bug::StallIgnored.plant();
     let cluster = fall_behind(RELAY, AUTHOR, BEHIND);
     assert_stalls_and_heals(&cluster, bug, BEHIND, AUTHOR);
     assert_eq!(cluster.regions[BEHIND].metrics().stall_transfers.get(), 1);
@@ -130,7 +136,7 @@ fn a_change_that_was_held_back_past_a_collection_reaches_all_regions() {
     const SEQUENCER: RegionIndex = 0;
     const HOLDER: RegionIndex = 1;
     const LOST: RegionIndex = 2;
-    let bug = plant(Bug::StallIgnored);
+    let bug = Bug::StallIgnored.plant();
     let mut cluster = start(|_, settings| {
         settings.items.removals_forgotten_every = Duration::from_secs(1);
         settings.replication.batch_bytes = 1_024;

@@ -24,8 +24,8 @@ use tombolo_region::host::{Connection, Task};
 
 use self::halves::ReceiveBuffer;
 use crate::Random;
+use crate::bug::Bug;
 use crate::coverage::{Coverage, PathKind};
-use crate::mutant::Mutant;
 use crate::network::{ConnectionId, Delivery, Network, NetworkEvent, RegionIndex, site_of};
 use crate::queue::TimedQueue;
 use crate::trace::Trace;
@@ -43,7 +43,7 @@ pub(crate) struct Wire {
     scheduled: Notify,
     /// The time of the earliest delivery, as last signalled.
     awaited_us: Cell<Option<u64>>,
-    mutant: Option<Mutant>,
+    bug: Option<Bug>,
 }
 
 /// The state that all connections share.
@@ -79,12 +79,7 @@ impl WireState {
 }
 
 impl Wire {
-    pub(crate) fn new(
-        network: Network,
-        names: Vec<RegionId>,
-        seed: u64,
-        mutant: Option<Mutant>,
-    ) -> Self {
+    pub(crate) fn new(network: Network, names: Vec<RegionId>, seed: u64, bug: Option<Bug>) -> Self {
         let state = WireState {
             network,
             protocols: vec![Protocols::SUPPORTED; names.len()],
@@ -101,7 +96,7 @@ impl Wire {
         };
         let began = Instant::now();
         let state = RefCell::new(state);
-        Self { began, state, scheduled: Notify::new(), awaited_us: Cell::default(), mutant }
+        Self { began, state, scheduled: Notify::new(), awaited_us: Cell::default(), bug }
     }
 
     /// Returns the time since the world began, in µs.
@@ -175,7 +170,7 @@ impl Wire {
             NetworkEvent::Frame { bytes: frame, withheld } => {
                 let protocols = protocols.unwrap_or(Protocols::SUPPORTED);
                 let (frame, agreed) = versions::translate_incoming(frame, protocols);
-                if self.mutant == Some(Mutant::UnknownPassedOver) && !versions::is_known(&frame) {
+                if self.bug == Some(Bug::UnknownPassedOver) && !versions::is_known(&frame) {
                     return;
                 }
                 if let Some(agreed) = agreed {

@@ -232,7 +232,7 @@ impl World {
         let witness = spare_regions.first().filter(|_| plan.has_witness);
         let witness = witness.and_then(|place| RegionId::new(place.name).ok());
         let sites = names.iter().copied().chain(witness).collect();
-        let wire = Rc::new(Wire::new(network, sites, random.next_u64(), plan.mutant));
+        let wire = Rc::new(Wire::new(network, sites, random.next_u64(), plan.bug));
         tasks.spawn_local(Rc::clone(&wire).run());
         let tasks = Rc::clone(tasks);
         let env = WorldEnv {

@@ -37,7 +37,7 @@ const COMPLETE_FROM: u64 = 1_000;
 const STRATEGIES_COMPLETE_FROM: u64 = 100;
 
 /// A planted bug must be found within this many worlds.
-const MUTANT_WORLDS_MAX: u64 = 500;
+const HUNT_WORLDS_MAX: u64 = 500;
 
 pub(crate) fn run(arguments: &Simulate) -> ExitCode {
     // Silence panics. A world reports them as violations, and catches those of a database that opens on a
@@ -72,7 +72,7 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
         plan.run_ms = arguments.run_ms.unwrap_or(plan.run_ms);
         without.iter().fold(plan, |plan, fault| plan.without(*fault))
     };
-    let count = arguments.seeds.unwrap_or(if arguments.mutants { MUTANT_WORLDS_MAX } else { 0 });
+    let count = arguments.seeds.unwrap_or(if arguments.mutants { HUNT_WORLDS_MAX } else { 0 });
     let Some(end) = arguments.seed.checked_add(count) else {
         logging::print_error(&anyhow::anyhow!(
             "{count} seeds starting at {} exceed the seed limit of {}",
@@ -83,7 +83,7 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
     };
     let seeds = arguments.seed..end;
     let report = if arguments.mutants {
-        directed::mutants(arguments, &seeds)
+        directed::planted_bugs(arguments, &seeds)
     } else if arguments.seeds.is_some() {
         many(arguments, seeds, &plan)
     } else {

@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
+use std::collections::BTreeSet;
 use std::process::{Command, Output};
 
 use tombolo_tidy::Tree;
@@ -71,4 +72,51 @@ fn ci_runs_both_tiers_with_their_programs() {
     let lines = tree.text(".ci/run").unwrap().lines().map(str::trim);
     let calls: Vec<_> = lines.filter(|line| line.starts_with("ops/check ")).collect();
     assert_eq!(calls, ["ops/check --install", "ops/check --install extended"]);
+}
+
+/// Returns the simulation's top-level modules that have a test which needs the feature `planted-bugs`.
+fn modules_that_need_planted_bugs(tree: &Tree) -> BTreeSet<&str> {
+    let mut modules = BTreeSet::new();
+    for (path, text) in tree.texts_ending(".rs") {
+        let roots = ["regions/simulation/src/", "regions/simulation/tests/simulation/"];
+        let Some(path) = roots.iter().find_map(|root| path.strip_prefix(root)) else { continue };
+        let module = path.split(['/', '.']).next().unwrap();
+        let mut attributes = String::new();
+        for line in text.lines().map(str::trim) {
+            if line.starts_with("#[") {
+                attributes.push_str(line);
+                continue;
+            }
+            if attributes.contains(r#"feature = "planted-bugs""#) {
+                match line.split_once("mod ") {
+                    Some((_, name)) if ["lib", "main"].contains(&module) => {
+                        modules.insert(name.trim_end_matches([';', '{', ' ']));
+                    }
+                    _ if line.contains("mod ") || attributes.contains("#[test]") => {
+                        modules.insert(module);
+                    }
+                    _ => {}
+                }
+            }
+            attributes.clear();
+        }
+    }
+    modules
+}
+
+/// Each row of the list in `bug.rs` generates a test in that module. The step `tests` lacks the feature.
+#[test]
+fn ci_hunts_every_listed_bug_and_runs_every_test_that_plants_one() {
+    let tree = Tree::of_this_repository().unwrap();
+    let modules: Vec<_> = modules_that_need_planted_bugs(&tree).into_iter().collect();
+    assert!(modules.contains(&"bug"), "{modules:?}");
+    let filter = format!(
+        "\nreadonly PLANTED_BUGS='package(tombolo-simulation) & test(/^({})::/)'\n",
+        modules.join("|")
+    );
+    let text = tree.text("ops/checks/steps").unwrap();
+    assert!(text.contains(&filter), "ops/checks/steps needs this line:{filter}");
+    let step = text.split_once("step_planted_bugs() {").unwrap().1.split_once("\n}").unwrap().0;
+    assert!(step.contains(r#"run_tests "$PLANTED_BUGS""#), "{step}");
+    assert!([steps(&[]), steps(&["extended"])].concat().contains(&"planted-bugs".to_owned()));
 }

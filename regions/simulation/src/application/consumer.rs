@@ -15,9 +15,9 @@ use super::bank::{ACCOUNTS, SAVINGS};
 use super::profiles::{LOGINS, PROFILES};
 use super::{Application, tagged, values};
 use crate::Random;
+use crate::bug::Bug;
 use crate::coverage::PathKind;
 use crate::invariant::{Invariant, Violation};
-use crate::mutant::Mutant;
 use crate::network::RegionIndex;
 
 const TABLES: [&str; 4] = [ACCOUNTS, SAVINGS, PROFILES, LOGINS];
@@ -166,7 +166,7 @@ impl<'a> Consumer<'a> {
             keep(&mut self.items, &item);
             workload.record_path(PathKind::ChangeConsumed);
         }
-        if workload.plan.mutant == Some(Mutant::StrandedChangesSkipped) {
+        if workload.plan.bug == Some(Bug::StrandedChangesSkipped) {
             page.next.join(since);
         }
         self.position = Some(tagged(page.next, &page.stranded, starts));

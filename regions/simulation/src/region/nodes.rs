@@ -13,11 +13,11 @@ use tombolo_storage::database::MemoryDatabase;
 use tombolo_tls::Tls;
 
 use super::OpenedRegion;
+use crate::bug::Bug;
 use crate::database::SimulatedDatabase;
 use crate::disk::SimulatedDisk;
 use crate::engine::SimulatedEngine;
 use crate::machine::Machine;
-use crate::mutant::Mutant;
 
 pub(crate) struct SimulatedNodes {
     pub(crate) database: Arc<SimulatedDatabase>,
@@ -34,9 +34,8 @@ pub(crate) struct SimulatedNodes {
 }
 
 impl SimulatedNodes {
-    pub(super) fn new(seed: u64, mutant: Option<Mutant>) -> Self {
-        let database =
-            Arc::new(SimulatedDatabase::new(seed, mutant == Some(Mutant::HolderUnchecked)));
+    pub(super) fn new(seed: u64, bug: Option<Bug>) -> Self {
+        let database = Arc::new(SimulatedDatabase::new(seed, bug == Some(Bug::HolderUnchecked)));
         Self {
             database,
             current: Rc::default(),

@@ -18,8 +18,8 @@ use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{Failure, ItemWrite, Ttl, WriteOptions};
 
 use super::Table;
+use crate::bug::Bug;
 use crate::events::{Events, ObservedEvent};
-use crate::mutant::Mutant;
 use crate::network::RegionIndex;
 
 /// The time that a call waits for the answers of other regions.
@@ -48,7 +48,7 @@ pub(super) struct Call {
     pub(super) token: Option<String>,
     pub(super) session: Option<String>,
     pub(super) wait: Duration,
-    pub(super) mutant: Option<Mutant>,
+    pub(super) bug: Option<Bug>,
 }
 
 /// The result of a call that has succeeded.
@@ -107,7 +107,7 @@ impl Call {
         let session = self.session.map(|text| decode_session(&key, text.as_bytes()));
         let mut session: Session = session.transpose()?.unwrap_or_default();
         let mut token = self.token.as_deref().map(decode_tagged).transpose()?;
-        if self.mutant == Some(Mutant::StartIdsIgnored) {
+        if self.bug == Some(Bug::StartIdsIgnored) {
             session.set_tags(StartTags::new());
             token = token.map(|token| token.vector.into());
         }

@@ -179,7 +179,7 @@ impl SnapshotWorld {
             token: token.map(|token| token.text.clone()),
             session: session.text.clone(),
             wait: if self.random.one_in(3) { Duration::ZERO } else { WAIT },
-            mutant: self.plan.mutant,
+            bug: self.plan.bug,
         };
         let name = self.sites[at].name;
         let before = self.observe(&attempt);

@@ -3,6 +3,7 @@
 use tombolo_replication::{Loss, LossCause, LossRecord};
 
 use super::World;
+use crate::bug::Bug;
 use crate::coverage::FaultKind;
 use crate::invariant::Invariant;
 use crate::region::SimulatedRegion;
@@ -11,7 +12,10 @@ impl World {
     /// Checks that no loss is invented, and that a region which has lost shipped writes of its own is listed.
     pub(super) fn check_losses(&mut self) {
         let oracle = &self.env.oracle;
-        if self.env.plan.mutant.is_some() || self.duplicates.started > 0 || oracle.forged() > 0 {
+        if self.env.plan.bug.is_some_and(Bug::is_outside_region)
+            || self.duplicates.started > 0
+            || oracle.forged() > 0
+        {
             return;
         }
         let listed = self.members().filter_map(SimulatedRegion::open);

@@ -12,6 +12,7 @@ use tombolo_storage::{Identity, OpenMode, Removal, Store};
 use super::World;
 use super::databases::stored_vector;
 use super::verification::SavedRow;
+use crate::bug::Bug;
 use crate::coverage::{FaultKind, PathKind};
 use crate::disk::DiskFault;
 use crate::invariant::Invariant;
@@ -45,7 +46,7 @@ impl World {
             self.env.record_path(PathKind::DamageRefused);
             return self.erase_directory(region, true);
         }
-        if !is_expected && self.env.plan.mutant.is_some() {
+        if !is_expected && self.env.plan.bug.is_some_and(Bug::is_outside_region) {
             // A crash must not count as finding a planted bug. Restart the region empty and check its
             // guarantees.
             return self.erase_directory(region, false);

@@ -1,11 +1,10 @@
-//! `FAULTS.md` and `FINDINGS.md` must match the code.
+//! `FAULTS.md`, `FINDINGS.md` and the region's hooks for planted bugs must match this crate.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use tombolo_region::planted::Bug;
-use tombolo_simulation::{FaultKind, Mutant};
+use tombolo_simulation::{Bug, FaultKind};
 
 fn page(name: &str) -> String {
     fs::read_to_string(name).unwrap()
@@ -18,8 +17,7 @@ fn marked(page: &str, mark: char) -> BTreeSet<&str> {
 
 /// Returns the names of all plantable bugs, outside and inside the region.
 fn planted() -> BTreeSet<&'static str> {
-    let around = Mutant::ALL.iter().map(|mutant| mutant.name());
-    around.chain(Bug::ALL.map(Bug::name)).collect()
+    Bug::ALL.iter().map(|bug| bug.name()).collect()
 }
 
 /// Returns the names of the workspace's private functions.
@@ -87,4 +85,11 @@ fn the_page_of_findings_names_every_bug_that_is_planted() {
     assert_eq!(planted.len(), 34);
     let missing: Vec<_> = planted.iter().filter(|name| !page.contains(**name)).collect();
     assert!(missing.is_empty(), "{missing:?}");
+}
+
+#[test]
+fn the_hooks_name_exactly_the_listed_bugs_inside_the_region() {
+    let hooks = page("../actors/src/planted.rs");
+    let inside = Bug::ALL.iter().filter(|bug| !bug.is_outside_region());
+    assert_eq!(marked(&hooks, '"'), inside.map(|bug| bug.name()).collect());
 }

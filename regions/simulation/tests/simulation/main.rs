@@ -6,14 +6,11 @@ mod application;
 mod archives;
 mod coverage;
 mod devices;
-#[cfg(feature = "planted-bugs")]
 mod documents;
 mod failovers;
 mod journal_crash;
 mod journal_damage;
 mod journal_faults;
-#[cfg(feature = "planted-bugs")]
-mod planted_bugs;
 mod redb_crash;
 mod retries;
 mod snapshots;

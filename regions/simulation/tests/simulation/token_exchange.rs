@@ -17,7 +17,7 @@ const SEEDS: u64 = 100;
 const STEPS: usize = 600;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Bug {
+enum TokenBug {
     RevocationNotPulled,
     BackupNotMarked,
     OutdatedPeerBelieved,
@@ -128,10 +128,10 @@ fn one_seed_gives_one_exchange_of_tokens() {
 #[test]
 fn each_invariant_of_tokens_finds_its_planted_bug() {
     for (bug, invariant) in [
-        (Bug::RevocationNotPulled, TokenInvariant::HeardRevocationHolds),
-        (Bug::BackupNotMarked, TokenInvariant::RestoredRegionWaits),
-        (Bug::OutdatedPeerBelieved, TokenInvariant::SettledRevocationHolds),
-        (Bug::PageSkipped, TokenInvariant::Convergence),
+        (TokenBug::RevocationNotPulled, TokenInvariant::HeardRevocationHolds),
+        (TokenBug::BackupNotMarked, TokenInvariant::RestoredRegionWaits),
+        (TokenBug::OutdatedPeerBelieved, TokenInvariant::SettledRevocationHolds),
+        (TokenBug::PageSkipped, TokenInvariant::Convergence),
     ] {
         let mut found =
             (0..20 * SEEDS).filter_map(|seed| TokenWorld::new(seed, Some(bug)).run().err());

@@ -1,7 +1,7 @@
 //! These tests run a few worlds as `tombolo simulate` does. `ops/check worlds` runs many more.
 
 use tombolo_simulation::{
-    FaultKind, FixedChoices, Mutant, PathKind, Scenario, Workload, WorldPlan, direct, known_seeds,
+    Bug, FaultKind, FixedChoices, PathKind, Scenario, Workload, WorldPlan, direct, known_seeds,
     run, shrink,
 };
 
@@ -58,7 +58,7 @@ fn every_scenario_reaches_its_goal_and_breaks_nothing() {
 fn a_failing_world_is_made_smaller_and_still_fails() {
     let planted = |seed| {
         let mut plan = plan_of(&[Workload::Sessions], seed);
-        plan.mutant = Some(Mutant::DroppedSync);
+        plan.bug = Some(Bug::DroppedSync);
         plan.run_ms = 10_000;
         plan.fault_every_ms = 2_000;
         plan.faults = vec![FaultKind::PowerCut, FaultKind::LinkSlow];

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
-use tombolo_simulation::{Coverage, HuntResult, Mutant, Scenario, direct, hunt_mutant};
+use tombolo_simulation::{Bug, Coverage, HuntResult, Scenario, direct, hunt};
 
 use super::{brief, cores, count_bar};
 use crate::cli::Simulate;
@@ -34,17 +34,18 @@ pub(super) fn scenarios(arguments: &Simulate, coverage: &mut Coverage) -> io::Re
     Ok(all)
 }
 
-pub(super) fn mutants(arguments: &Simulate, seeds: &Range<u64>) -> io::Result<bool> {
+/// Hunts the bugs that this binary can plant. Returns true if each was found.
+pub(super) fn planted_bugs(arguments: &Simulate, seeds: &Range<u64>) -> io::Result<bool> {
     let mut grid = Grid::new(["INJECTED BUG", "WORLDS", "DETECTED BY", "DETAIL"]);
     let mut all = true;
-    for (mutant, caught) in &find_mutants(arguments, seeds) {
+    for (bug, caught) in &hunt_in_parallel(arguments, seeds) {
         let (by, how) = if let Some(failed) = &caught.by {
             (format!("{:?}", failed.violation.invariant), brief(&failed.violation.detail))
         } else {
             all = false;
             ("not detected".to_owned(), String::new())
         };
-        grid.row([mutant.name().to_owned(), caught.worlds.to_string(), by, how]);
+        grid.row([bug.name().to_owned(), caught.worlds.to_string(), by, how]);
     }
     let mut out = LossyStdout;
     grid.write(&mut out)?;
@@ -60,16 +61,16 @@ pub(super) fn mutants(arguments: &Simulate, seeds: &Range<u64>) -> io::Result<bo
     Ok(all)
 }
 
-/// Searches for all planted bugs in parallel.
-fn find_mutants(arguments: &Simulate, seeds: &Range<u64>) -> Vec<(Mutant, HuntResult)> {
-    let bar = count_bar(Mutant::ALL.len() as u64, "injected bugs checked");
+fn hunt_in_parallel(arguments: &Simulate, seeds: &Range<u64>) -> Vec<(Bug, HuntResult)> {
+    let bugs: Vec<_> = Bug::ALL.iter().filter(|bug| bug.is_outside_region()).copied().collect();
+    let bar = count_bar(bugs.len() as u64, "injected bugs checked");
     let next = AtomicUsize::new(0);
     let caught = Mutex::new(Vec::new());
     std::thread::scope(|scope| {
         for _ in 0..arguments.jobs.map_or_else(cores, usize::from) {
             scope.spawn(|| {
-                while let Some(mutant) = Mutant::ALL.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    let found = (*mutant, hunt_mutant(*mutant, seeds.clone()));
+                while let Some(bug) = bugs.get(next.fetch_add(1, Ordering::Relaxed)) {
+                    let found = (*bug, hunt(*bug, seeds.clone()));
                     caught.lock().push(found);
                     bar.inc(1);
                 }
@@ -78,6 +79,6 @@ fn find_mutants(arguments: &Simulate, seeds: &Range<u64>) -> Vec<(Mutant, HuntRe
     });
     bar.finish_and_clear();
     let mut caught = caught.into_inner();
-    caught.sort_by_key(|(mutant, _)| *mutant);
+    caught.sort_by_key(|(bug, _)| *bug);
     caught
 }

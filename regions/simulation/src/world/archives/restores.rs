@@ -16,10 +16,10 @@ use tombolo_storage::{OpenMode, Store, View};
 
 use super::{Archives, Folder, Holding, failed};
 use crate::api::texts;
+use crate::bug::Bug;
 use crate::coverage::PathKind;
 use crate::disk::SimulatedDisk;
 use crate::invariant::{Invariant, Violation};
-use crate::mutant::Mutant;
 use crate::network::RegionIndex;
 use crate::region::store_options;
 use crate::world::World;
@@ -158,7 +158,7 @@ impl World {
         let (replayed, store) = self.restore_until(backups, Some(time_ms))?;
         let view = store.overlay.views().load_full();
         let mut vector = VersionVector::clone(view.vector());
-        if self.env.plan.mutant == Some(Mutant::CutByStamp) {
+        if self.env.plan.bug == Some(Bug::CutByStamp) {
             add_by_stamp(&mut vector, &backups[0], time_ms).map_err(|error| failed(&*error))?;
         }
         self.env.log(|| format!("a restore until {time_ms} has {vector:?}"));
@@ -295,7 +295,7 @@ impl World {
     }
 }
 
-/// Adds each archived change whose stamp is in time, as [`Mutant::CutByStamp`] does.
+/// Adds each archived change whose stamp is in time, as [`Bug::CutByStamp`] does.
 fn add_by_stamp(
     vector: &mut VersionVector,
     backup: &Listed<'_>,

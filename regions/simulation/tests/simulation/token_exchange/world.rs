@@ -12,7 +12,7 @@ use tombolo_replication::access::{
 use tombolo_simulation::Random;
 
 use super::region::Region;
-use super::{Bug, TokenViolation};
+use super::{TokenBug, TokenViolation};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
@@ -63,7 +63,7 @@ pub(crate) struct TokenWorld {
     pub(crate) settled: BTreeSet<TokenId>,
     /// The rare states that this world has been in.
     pub(crate) reached: BTreeSet<&'static str>,
-    bug: Option<Bug>,
+    bug: Option<TokenBug>,
     now_ms: u64,
     messages: Vec<Message>,
     /// The directions in which messages are lost.
@@ -71,7 +71,7 @@ pub(crate) struct TokenWorld {
 }
 
 impl TokenWorld {
-    pub(crate) fn new(seed: u64, bug: Option<Bug>) -> Self {
+    pub(crate) fn new(seed: u64, bug: Option<TokenBug>) -> Self {
         let mut random = Random::new(seed);
         let count = 2 + usize::try_from(random.below(3)).unwrap();
         let file = TokenFile::default().encode().unwrap();
@@ -242,9 +242,11 @@ impl TokenWorld {
             .extend(reply.page.tokens.iter().map(news).filter(|it| it.1 || !reply.is_outdated));
         machine.is_behind &= !is_last;
         match self.bug {
-            Some(Bug::RevocationNotPulled) => reply.page.tokens.retain(|it| it.issued.is_some()),
-            Some(Bug::OutdatedPeerBelieved) => reply.is_outdated = false,
-            Some(Bug::PageSkipped) if !is_last => {
+            Some(TokenBug::RevocationNotPulled) => {
+                reply.page.tokens.retain(|it| it.issued.is_some());
+            }
+            Some(TokenBug::OutdatedPeerBelieved) => reply.is_outdated = false,
+            Some(TokenBug::PageSkipped) if !is_last => {
                 reply.page.revision += TokenSet::PAGE_RECORDS_MAX as u64;
             }
             _ => {}
@@ -289,7 +291,7 @@ impl TokenWorld {
     fn restore(&mut self, at: usize) {
         let TokenMachine { backup, disk, .. } = &mut self.machines[at];
         let mut file = TokenFile::decode(&backup.file).unwrap();
-        file.is_outdated = self.bug != Some(Bug::BackupNotMarked);
+        file.is_outdated = self.bug != Some(TokenBug::BackupNotMarked);
         let file = file.encode().unwrap();
         let heard = backup.heard.clone();
         *disk = Image { file, heard, is_outdated: true };

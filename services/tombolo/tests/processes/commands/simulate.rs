@@ -1,6 +1,6 @@
-//! `tombolo simulate` is deterministic, passes its scenarios, and refuses seeds that are out of range.
+//! `tombolo simulate` is deterministic, passes its scenarios, finds planted bugs, and refuses seeds that are out of range.
 
-use tombolo_simulation::Scenario;
+use tombolo_simulation::{Bug, Scenario};
 
 use crate::support::CliRun;
 
@@ -45,6 +45,16 @@ fn every_scenario_reaches_its_goal_and_breaks_nothing() {
         let is_reached = reports.any(|report| !report.contains("missed the scenario's goal"));
         assert!(is_reached, "{}", scenario.name);
     }
+}
+
+#[test]
+fn every_bug_outside_the_region_is_found() {
+    let report = simulate(1, &["--mutants"]);
+    for bug in Bug::ALL {
+        let is_listed = report.lines().any(|line| line.starts_with(bug.name()));
+        assert_eq!(is_listed, bug.is_outside_region(), "{bug:?}: {report}");
+    }
+    assert!(report.contains("all injected bugs were detected"), "{report}");
 }
 
 #[test]
