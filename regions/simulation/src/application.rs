@@ -12,7 +12,6 @@ mod baskets;
 mod carts;
 mod consumer;
 mod declarations;
-mod deeds;
 mod devices;
 mod editors;
 mod failovers;
@@ -24,6 +23,7 @@ mod redis;
 mod retries;
 mod spaces;
 pub(crate) mod stock;
+mod void_versions;
 mod watcher;
 
 use core::time::Duration;
@@ -115,9 +115,9 @@ impl Application<'_> {
             (0..plan.regions * plan.clients_per_region).map(|_| random.next_u64()).collect();
         let clients =
             seeds.into_iter().enumerate().map(|(nth, seed)| self.client(nth % plan.regions, seed));
-        let clerks = (0..plan.regions).map(|region| self.write_deeds(region));
+        let writers = (0..plan.regions).map(|region| self.collect_unconfirmed_writes(region));
         let (unconfirmed, ..) = try_join5(
-            async { Ok(join_all(clerks).await) },
+            async { Ok(join_all(writers).await) },
             try_join_all(clients),
             try_join(consumer.follow(), async { Ok(watching.await) }),
             self.hold_leases(random.next_u64()),

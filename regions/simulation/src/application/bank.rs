@@ -8,8 +8,8 @@ use tombolo_replication::{
 };
 use tombolo_resolvers::ResolverKind;
 
-use super::deeds::DEEDS;
 use super::leases::LEASES;
+use super::void_versions::ETAGS;
 use super::{Application, CallResult, json, values, write};
 use crate::Random;
 use crate::clients::short_key;
@@ -49,7 +49,7 @@ impl Application<'_> {
         for (table, data_type, settings) in [
             (ACCOUNTS, DataType::Register, (led, Schema::default())),
             (SAVINGS, DataType::Counter, (led, Schema::default())),
-            (DEEDS, DataType::Register, (led, Schema::default())),
+            (ETAGS, DataType::Register, (led, Schema::default())),
             (LEASES, DataType::Register, (led, Schema::default())),
             (VISITS, DataType::Counter, (Strategy::MultiLeader, Schema::default())),
             (PAGES, DataType::Document, (Strategy::MultiLeader, counted)),

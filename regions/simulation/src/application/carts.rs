@@ -41,7 +41,7 @@ type Source = Option<Arc<str>>;
 
 /// An answer with an item.
 #[derive(Debug)]
-struct Sighting {
+struct ObservedItem {
     source: Source,
     version: VersionVector,
     values: Vec<Value>,
@@ -54,12 +54,12 @@ pub(super) struct Carts<'a> {
     w: usize,
     /// The acknowledged numbers in each cart that is never deleted.
     added: RefCell<BTreeMap<Key, BTreeSet<u64>>>,
-    sightings: RefCell<BTreeMap<Key, Vec<Sighting>>>,
+    observations: RefCell<BTreeMap<Key, Vec<ObservedItem>>>,
 }
 
 impl<'a> Carts<'a> {
     pub(super) fn new(application: Application<'a>, w: usize) -> Self {
-        Self { application, w, added: RefCell::default(), sightings: RefCell::default() }
+        Self { application, w, added: RefCell::default(), observations: RefCell::default() }
     }
 
     pub(super) async fn run_and_check(&self) -> Result<(), Violation> {
@@ -74,7 +74,7 @@ impl<'a> Carts<'a> {
         self.check_members(&survey).await?;
         // Lost changes leave their dots to others, so one version may name two states.
         if survey.regions_with_losses == 0 && !survey.has_partial_streams {
-            self.sightings.borrow().values().try_for_each(|all| check_sightings(all))?;
+            self.observations.borrow().values().try_for_each(|all| check_observations(all))?;
         }
         Ok(())
     }
@@ -177,15 +177,20 @@ impl<'a> Carts<'a> {
         });
         let (source, found) = answer.await?.ok()?;
         for (source, item) in found.iter().filter_map(|item| Some((source.clone()?, item))) {
-            let sighting = Sighting { source, version: item.version.clone(), values: values(item) };
-            match &sighting.values[..] {
+            let observation =
+                ObservedItem { source, version: item.version.clone(), values: values(item) };
+            match &observation.values[..] {
                 [one] if one.get("source").is_some() => {
                     self.application.0.record_path(PathKind::Resolved);
                 }
                 [_, _, ..] => self.application.0.record_path(PathKind::LeftUnresolved),
                 _ => {}
             }
-            self.sightings.borrow_mut().entry(item.id.key.clone()).or_default().push(sighting);
+            self.observations
+                .borrow_mut()
+                .entry(item.id.key.clone())
+                .or_default()
+                .push(observation);
         }
         Some(found)
     }
@@ -231,7 +236,7 @@ fn numbers_in(item: &Item) -> BTreeSet<u64> {
 }
 
 /// Checks that one version of a cart under one function has one value, which that function has made.
-fn check_sightings(all: &[Sighting]) -> Result<(), Violation> {
+fn check_observations(all: &[ObservedItem]) -> Result<(), Violation> {
     for (at, one) in all.iter().enumerate() {
         let source = one.source.as_deref();
         let is_right = match &one.values[..] {

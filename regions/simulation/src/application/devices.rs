@@ -36,7 +36,7 @@ const PHOTO: &str = "photo";
 
 /// The content of a revision.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Note {
+struct RevisionContent {
     is_deleted: bool,
     json: String,
     photo: Option<Vec<u8>>,
@@ -46,7 +46,7 @@ struct Note {
 #[derive(Default)]
 struct SentRevisions {
     /// Each revision's parent and content.
-    sent: BTreeMap<RevisionId, (Option<RevisionId>, Note)>,
+    sent: BTreeMap<RevisionId, (Option<RevisionId>, RevisionContent)>,
     acknowledged: BTreeSet<RevisionId>,
 }
 
@@ -138,7 +138,8 @@ impl<'a> Devices<'a> {
                     None => self.application.0.wait_to_retry(NOTES, *region).await?,
                 }
             };
-            let shown: Vec<_> = tree.leaves().map(|it| (it.id.clone(), Note::of(it))).collect();
+            let shown: Vec<_> =
+                tree.leaves().map(|it| (it.id.clone(), RevisionContent::of(it))).collect();
             let differs =
                 |other: &[_]| format!("note {key} has the leaves {shown:?}, not {other:?}");
             let first = first.get_or_insert_with(|| shown.clone());
@@ -174,9 +175,9 @@ impl SentRevisions {
     ) -> Result<(RevisionId, Revise), RevisionError> {
         let loser = tree.conflicts().next().filter(|_| random.one_in(2));
         let parent = loser.or(tree.winner()).map(|leaf| leaf.id.clone());
-        let note = self.draw(parent.as_ref(), loser.is_some() || random.one_in(10), random);
-        let (id, revise) = tree.edit(parent.as_ref(), note.draft())?;
-        self.sent.insert(id.clone(), (parent, note));
+        let content = self.draw(parent.as_ref(), loser.is_some() || random.one_in(10), random);
+        let (id, revise) = tree.edit(parent.as_ref(), content.draft())?;
+        self.sent.insert(id.clone(), (parent, content));
         Ok((id, revise))
     }
 
@@ -190,37 +191,45 @@ impl SentRevisions {
         loop {
             let generation = parent.as_ref().map_or(0, RevisionId::generation) + 1;
             let id = RevisionId::new(generation, &format!("{:x}", random.next_u64()))?;
-            let note = self.draw(parent.as_ref(), false, random);
-            self.sent.insert(id.clone(), (parent.replace(id.clone()), note.clone()));
+            let content = self.draw(parent.as_ref(), false, random);
+            self.sent.insert(id.clone(), (parent.replace(id.clone()), content.clone()));
             if random.one_in(2) {
                 let path = successors(parent, |id| self.sent.get(id)?.0.clone()).collect();
-                return Ok((id, Revise::Merge(vec![tree.replicated(path, note.draft())?])));
+                return Ok((id, Revise::Merge(vec![tree.replicated(path, content.draft())?])));
             }
         }
     }
 
-    /// Draws a note that keeps, replaces or drops its parent's photo.
-    fn draw(&self, parent: Option<&RevisionId>, is_deleted: bool, random: &mut Random) -> Note {
+    /// Draws content that keeps, replaces or drops its parent's photo.
+    fn draw(
+        &self,
+        parent: Option<&RevisionId>,
+        is_deleted: bool,
+        random: &mut Random,
+    ) -> RevisionContent {
         let photo = match random.below(4) {
             0 if !is_deleted => Some(random.bytes(8)),
             1 | 2 if !is_deleted => parent.and_then(|id| self.sent.get(id)?.1.photo.clone()),
             _ => None,
         };
-        Note { is_deleted, json: format!(r#"{{"n":{}}}"#, random.below(2)), photo }
+        RevisionContent { is_deleted, json: format!(r#"{{"n":{}}}"#, random.below(2)), photo }
     }
 
     /// Returns the stored revisions without a stored child, the winner first.
-    fn leaves(&self, is_stored: impl Fn(&RevisionId) -> bool) -> Vec<(RevisionId, Note)> {
+    fn leaves(
+        &self,
+        is_stored: impl Fn(&RevisionId) -> bool,
+    ) -> Vec<(RevisionId, RevisionContent)> {
         let stored = || self.sent.iter().filter(|(id, _)| is_stored(id));
         let parents: BTreeSet<&RevisionId> =
             stored().filter_map(|(_, (parent, _))| parent.as_ref()).collect_few();
         let mut leaves: Vec<_> = stored().filter(|(id, _)| !parents.contains(id)).collect();
-        leaves.sort_by_key(|(id, (_, note))| (!note.is_deleted, id.generation(), id.hash()));
-        leaves.into_iter().rev().map(|(id, (_, note))| (id.clone(), note.clone())).collect()
+        leaves.sort_by_key(|(id, (_, content))| (!content.is_deleted, id.generation(), id.hash()));
+        leaves.into_iter().rev().map(|(id, (_, content))| (id.clone(), content.clone())).collect()
     }
 }
 
-impl Note {
+impl RevisionContent {
     fn of(Leaf { body, .. }: &Leaf) -> Self {
         let photo = body.attachments.get(PHOTO).and_then(|it| Some(it.data.bytes()?.to_vec()));
         Self { is_deleted: body.is_deleted, json: body.json.as_str().to_owned(), photo }

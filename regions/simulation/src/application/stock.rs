@@ -1,15 +1,15 @@
 //! Buyers and restockers adjust bounded counters in all regions. Merchants create and delete them.
 //!
 //! ```text
-//! define ─▶ calls, through faults ─▶ regions agree ─▶ check the book ─▶ one region sells the rest
+//! define ─▶ calls, through faults ─▶ regions agree ─▶ check the history ─▶ one region sells the rest
 //! ```
 //!
 //! Each creation has a floor of its own, so an answer names the creation that it belongs to.
 
 #![expect(clippy::result_large_err, reason = "an entry's failure is no larger than its item")]
 
-mod book;
 mod closing;
+mod history;
 
 use core::cell::{Cell, RefCell};
 use core::time::Duration;
@@ -22,7 +22,7 @@ use tombolo_replication::request::{ErrorCode, Failure, Guarantees, Item, ItemWri
 use tombolo_replication::{Quorum, Schema, Strategy};
 use tombolo_resolvers::ResolverKind;
 
-use self::book::{Book, StockAction, StockCall, StockOutcome};
+use self::history::{StockAction, StockCall, StockHistory, StockOutcome};
 use super::{Application, CallResult, json, values, write};
 use crate::Random;
 use crate::api::span;
@@ -61,13 +61,13 @@ pub(super) struct Shop<'a> {
     w: usize,
     /// The number of regions, with added and removed ones.
     regions: Cell<usize>,
-    book: RefCell<Book>,
+    history: RefCell<StockHistory>,
 }
 
 impl<'a> Shop<'a> {
     pub(super) fn new(application: Application<'a>, w: usize) -> Self {
         let regions = Cell::new(application.0.plan.regions);
-        Self { application, w, regions, book: RefCell::default() }
+        Self { application, w, regions, history: RefCell::default() }
     }
 
     pub(super) async fn run_and_check(&self) -> Result<(), Violation> {
@@ -177,7 +177,7 @@ impl<'a> Shop<'a> {
             if let Some(path) = path_of(&entry, form) {
                 workload.record_path(path);
             }
-            self.book.borrow_mut().record(entry);
+            self.history.borrow_mut().record(entry);
         }
         replies
     }

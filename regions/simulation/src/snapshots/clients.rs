@@ -51,7 +51,7 @@ pub(super) struct HeldTokens {
 }
 
 /// A call with the tokens that it sends.
-pub(super) struct Attempt<'a> {
+pub(super) struct Invocation<'a> {
     pub(super) at: RegionIndex,
     pub(super) action: Action,
     pub(super) token: Option<&'a HeldToken>,
@@ -173,7 +173,7 @@ impl SnapshotWorld {
         client: Option<usize>,
     ) -> Result<Answer, Violation> {
         let session = client.map(|it| self.tokens.sessions[it].clone()).unwrap_or_default();
-        let attempt = Attempt { at, action, token, session: &session };
+        let invocation = Invocation { at, action, token, session: &session };
         let call = Call {
             action,
             token: token.map(|token| token.text.clone()),
@@ -182,7 +182,7 @@ impl SnapshotWorld {
             bug: self.plan.bug,
         };
         let name = self.sites[at].name;
-        let before = self.observe(&attempt);
+        let before = self.observe(&invocation);
         let answer =
             self.run_in(at, async move |region| Box::pin(call.answer(&region)).await).await?;
         let answer = answer.map_err(|error| {
@@ -202,7 +202,7 @@ impl SnapshotWorld {
         if answer.served_by != name {
             self.coverage.path(PathKind::Forwarded);
         }
-        self.judge(&attempt, &before, &answer).await?;
+        self.judge(&invocation, &before, &answer).await?;
         self.keep_token(action, &answer)?;
         // A client that misses the answer sends its old session again.
         if let Some(client) = client.filter(|_| !self.random.one_in(3)) {

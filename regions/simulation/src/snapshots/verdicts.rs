@@ -11,7 +11,7 @@ use tombolo_replication::request::{ErrorCode, RequestOutcome};
 use tombolo_replication::{ItemKey, Key};
 
 use super::api::{Action, Answer};
-use super::clients::{Attempt, HeldToken};
+use super::clients::{HeldToken, Invocation};
 use super::holdings::ChangeId;
 use super::sites::Site;
 use super::{HOME, SnapshotWorld, Table};
@@ -31,36 +31,36 @@ pub(super) struct Observation {
 }
 
 impl SnapshotWorld {
-    pub(super) fn observe(&self, attempt: &Attempt<'_>) -> Observation {
+    pub(super) fn observe(&self, invocation: &Invocation<'_>) -> Observation {
         let survive = |changes: &[ChangeId]| changes.iter().all(|change| self.survives(change));
         Observation {
-            token_survives: attempt.token.is_some_and(|token| survive(&token.changes)),
-            session_survives: survive(&attempt.session.changes),
-            current_in: attempt.token.map(|token| self.current_in(token)).unwrap_or_default(),
+            token_survives: invocation.token.is_some_and(|token| survive(&token.changes)),
+            session_survives: survive(&invocation.session.changes),
+            current_in: invocation.token.map(|token| self.current_in(token)).unwrap_or_default(),
         }
     }
 
-    /// Checks the answer to `attempt`.
+    /// Checks the answer to `invocation`.
     pub(super) async fn judge(
         &mut self,
-        attempt: &Attempt<'_>,
+        invocation: &Invocation<'_>,
         before: &Observation,
         answer: &Answer,
     ) -> Result<(), Violation> {
-        let mut verdict = self.judge_session(attempt, before, answer);
-        if let (Ok(()), Some(token)) = (&verdict, attempt.token) {
-            verdict = match attempt.action {
+        let mut verdict = self.judge_session(invocation, before, answer);
+        if let (Ok(()), Some(token)) = (&verdict, invocation.token) {
+            verdict = match invocation.action {
                 Action::ReadFeed => self.judge_position(token, before, answer),
                 action => self.judge_version(action, token, before, answer).await,
             };
         }
         verdict.map_err(|fault| {
-            let asked = self.sites[attempt.at].name;
+            let asked = self.sites[invocation.at].name;
             let result = answer.result.as_ref().map_err(|failure| &failure.detail);
             let disks = self.sites.iter().map(|site| (site.name, site.holdings.vector()));
             Invariant::Told.violated(format!(
                 "{fault}: {asked} got {:?}, and {} answered {result:?}; the disks hold {:?}",
-                attempt.action,
+                invocation.action,
                 answer.served_by,
                 disks.collect::<Vec<_>>()
             ))
@@ -69,7 +69,7 @@ impl SnapshotWorld {
 
     fn judge_session(
         &mut self,
-        Attempt { session, .. }: &Attempt<'_>,
+        Invocation { session, .. }: &Invocation<'_>,
         before: &Observation,
         answer: &Answer,
     ) -> Result<(), String> {

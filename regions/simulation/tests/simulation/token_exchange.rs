@@ -76,7 +76,7 @@ impl TokenWorld {
 
     fn check_convergence(&self) -> Result<(), TokenViolation> {
         let heard: BTreeSet<_> = self.machines.iter().flat_map(|it| &it.heard).copied().collect();
-        let known = |news| heard.contains(&news) || self.acknowledged.contains(&news);
+        let known = |event| heard.contains(&event) || self.acknowledged.contains(&event);
         for (secret, end_ms) in &self.issued {
             let token = secret.id();
             let is_valid = known((token, false)) && !known((token, true));

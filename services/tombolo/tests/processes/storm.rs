@@ -40,9 +40,9 @@ const ACTIVE_FAULTS_MAX: usize = 4;
 const RESIDENT_BYTES_MAX: u64 = 256 << 20;
 const DESCRIPTORS_MAX: usize = 150;
 
-/// The unshipped writes that a region lost in a rollback.
+/// A rollback, in which a region lost its unshipped writes.
 #[derive(Debug)]
-struct Loss {
+struct Rollback {
     /// The rollback's position in the history.
     at: u64,
     region: RegionId,
@@ -58,7 +58,7 @@ struct Storm {
     recorder: Arc<Recorder>,
     random: Random,
     active_faults: Vec<ActiveFault>,
-    losses: Vec<Loss>,
+    rollbacks: Vec<Rollback>,
     /// An older copy of a region's directory.
     copy: Option<(&'static str, PathBuf)>,
     duplicates: usize,
@@ -94,7 +94,7 @@ impl Storm {
             recorder,
             random: Random::new(seed),
             active_faults: Vec::new(),
-            losses: Vec::new(),
+            rollbacks: Vec::new(),
             copy: None,
             duplicates: 0,
         }
@@ -158,15 +158,15 @@ impl Storm {
             }
         }
         let at = self.recorder.record_rollback(region);
-        self.losses.push(Loss { at, region, surviving });
+        self.rollbacks.push(Rollback { at, region, surviving });
     }
 
     fn is_lost(&self, operation: &Operation, dot: Dot) -> bool {
-        self.losses.iter().any(|loss| {
+        self.rollbacks.iter().any(|rollback| {
             let surviving =
-                loss.surviving.get(&dot.replica.to_string()).copied().unwrap_or_default();
-            let is_of_it = dot.replica.region == loss.region && dot.seq > surviving;
-            is_of_it && operation.began.order < loss.at
+                rollback.surviving.get(&dot.replica.to_string()).copied().unwrap_or_default();
+            let is_of_it = dot.replica.region == rollback.region && dot.seq > surviving;
+            is_of_it && operation.began.order < rollback.at
         })
     }
 }

@@ -37,7 +37,7 @@ pub(super) struct RetryingClient<'a> {
 
 /// The end of an attempt, as the client sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum AttemptEnd {
+enum SendOutcome {
     /// All entries have succeeded.
     Done,
     /// Some entries were refused, and the others have succeeded.
@@ -64,8 +64,8 @@ impl<'a> RetryingClient<'a> {
             }
             let mut request = KeyedRequest::choose(workload.next_number(), &mut self.random);
             match self.retry(&mut request).await {
-                AttemptEnd::Done | AttemptEnd::Refused => requests.push(request),
-                AttemptEnd::Unknown | AttemptEnd::Down => undecided.push((self.region, request)),
+                SendOutcome::Done | SendOutcome::Refused => requests.push(request),
+                SendOutcome::Unknown | SendOutcome::Down => undecided.push((self.region, request)),
             }
             // A request that follows at once finds the other regions behind the session.
             let think_ms = self.random.pick([0, workload.plan.think_ms]);
@@ -73,7 +73,7 @@ impl<'a> RetryingClient<'a> {
         }
         for (region, mut request) in undecided {
             self.region = region;
-            while let AttemptEnd::Unknown | AttemptEnd::Down =
+            while let SendOutcome::Unknown | SendOutcome::Down =
                 self.attempt(&mut request, PATIENT_MS).await
             {
                 workload.wait_to_retry(request.entries[0].table.name(), region).await?;
@@ -84,7 +84,7 @@ impl<'a> RetryingClient<'a> {
     }
 
     /// Sends `request` until it succeeds or has no attempts left. Half of the requests stay in their first region.
-    async fn retry(&mut self, request: &mut KeyedRequest) -> AttemptEnd {
+    async fn retry(&mut self, request: &mut KeyedRequest) -> SendOutcome {
         let workload = self.application.0;
         let is_roaming = self.random.one_in(2);
         let mut sent = 0;
@@ -92,7 +92,7 @@ impl<'a> RetryingClient<'a> {
         loop {
             let patience_ms = self.random.pick([20, 120, PATIENT_MS, PATIENT_MS]);
             let end = self.attempt(request, patience_ms).await;
-            if end == AttemptEnd::Down {
+            if end == SendOutcome::Down {
                 was_interrupted |= sent > 0 && !is_roaming;
                 sleep(DOWN_PAUSE).await;
             } else {
@@ -101,7 +101,7 @@ impl<'a> RetryingClient<'a> {
                     workload.record_path(PathKind::RetriedAfterRestart);
                 }
             }
-            if end == AttemptEnd::Done || sent == ATTEMPTS_MAX || workload.is_healed() {
+            if end == SendOutcome::Done || sent == ATTEMPTS_MAX || workload.is_healed() {
                 return end;
             }
             sleep(Duration::from_millis(self.random.pick([1, 40, 400]))).await;
@@ -112,7 +112,7 @@ impl<'a> RetryingClient<'a> {
     }
 
     /// Sends one attempt, and waits `patience_ms` for its answer. The region goes on with it afterwards.
-    async fn attempt(&mut self, request: &mut KeyedRequest, patience_ms: u64) -> AttemptEnd {
+    async fn attempt(&mut self, request: &mut KeyedRequest, patience_ms: u64) -> SendOutcome {
         let workload = self.application.0;
         let has_session = request.attempts.is_empty() || !self.random.one_in(3);
         let session = if has_session { self.session.clone() } else { Session::new() };
@@ -131,8 +131,8 @@ impl<'a> RetryingClient<'a> {
         });
         let (outcomes, session) = match timeout(Duration::from_millis(patience_ms), call).await {
             Ok(Some(answer)) => answer,
-            Ok(None) => return AttemptEnd::Down,
-            Err(_) => return AttemptEnd::Unknown,
+            Ok(None) => return SendOutcome::Down,
+            Err(_) => return SendOutcome::Unknown,
         };
         workload.log(format!("{name} answers key {} with {outcomes:?}", request.number));
         for (entry, outcome) in zip(&mut request.entries, &outcomes) {
@@ -141,17 +141,17 @@ impl<'a> RetryingClient<'a> {
 
         let is_answer_lost = !workload.is_healed() && self.random.one_in(4);
         if is_answer_lost {
-            return AttemptEnd::Unknown;
+            return SendOutcome::Unknown;
         }
         if has_session {
             self.session = session;
         }
         if outcomes.iter().any(|outcome| matches!(outcome, EntryOutcome::Unknown(_))) {
-            AttemptEnd::Unknown
+            SendOutcome::Unknown
         } else if outcomes.iter().all(|outcome| *outcome == EntryOutcome::Done) {
-            AttemptEnd::Done
+            SendOutcome::Done
         } else {
-            AttemptEnd::Refused
+            SendOutcome::Refused
         }
     }
 }

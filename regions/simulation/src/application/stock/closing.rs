@@ -2,7 +2,7 @@
 
 use tombolo_replication::request::{ErrorCode, Guarantees};
 
-use super::book::{StockAction, StockOutcome};
+use super::history::{StockAction, StockOutcome};
 use super::{CallForm, KEYS, STOCK, Shop, value_of};
 use crate::Random;
 use crate::clients::short_key;
@@ -24,7 +24,7 @@ impl Shop<'_> {
         let survey = self.application.0.wait_until_quiet().await?;
         let mut counters = Vec::new();
         for key in 0..KEYS {
-            self.book.borrow().check(key, &survey, self.w)?;
+            self.history.borrow().check(key, &survey, self.w)?;
             for region in &survey.members {
                 let shown = self.read(*region, key).await?;
                 self.check_value(key, shown, &survey)?;
@@ -68,15 +68,15 @@ impl Shop<'_> {
         if survey.has_partial_streams {
             return Ok(());
         }
-        let book = self.book.borrow();
-        if let Some(floor) = book.lasting_floor(key, survey)
+        let history = self.history.borrow();
+        if let Some(floor) = history.lasting_floor(key, survey)
             && shown.is_none_or(|shown| shown.floor != floor)
         {
             let detail = format!("stock {key} had the floor {floor}, and ends as {shown:?}");
             return Err(Invariant::ClaimedOnce.violated(detail));
         }
         let Some(Shown { floor, left }) = shown else { return Ok(()) };
-        let expected = book.left(key, floor, survey)?;
+        let expected = history.left(key, floor, survey)?;
         if !expected.contains(&left) {
             let detail = format!("stock {key} has {left} above {floor}, expected {expected:?}");
             return Err(Invariant::I3.violated(detail));

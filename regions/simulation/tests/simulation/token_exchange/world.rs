@@ -16,28 +16,28 @@ use super::{TokenBug, TokenViolation};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
-/// A token's id, and true if the news is its revocation.
-pub(crate) type News = (TokenId, bool);
+/// A token's id, and true if the event is its revocation.
+pub(crate) type TokenEvent = (TokenId, bool);
 
-/// A region's file, with the news that the region had heard when it wrote it.
+/// A region's file, with the events that the region had heard when it wrote it.
 #[derive(Clone)]
 pub(crate) struct Image {
     pub(crate) file: Vec<u8>,
-    pub(crate) heard: BTreeSet<News>,
+    pub(crate) heard: BTreeSet<TokenEvent>,
     pub(crate) is_outdated: bool,
 }
 
 pub(crate) struct TokenMachine {
     pub(crate) region: Region,
     pub(crate) disk: Image,
-    pub(crate) heard: BTreeSet<News>,
+    pub(crate) heard: BTreeSet<TokenEvent>,
     /// True from a restore until a peer's last page arrives.
     pub(crate) is_behind: bool,
     backup: Image,
     /// The lead of its clock, up to three days.
     skew_ms: u64,
     /// The calls that are acknowledged once the file is written.
-    waiting: Vec<News>,
+    waiting: Vec<TokenEvent>,
     /// The number of the pull that awaits each peer's answer.
     pulls: BTreeMap<usize, u64>,
     /// The regions that have been outdated at the same time as this one.
@@ -58,7 +58,7 @@ pub(crate) struct TokenWorld {
     pub(crate) machines: Vec<TokenMachine>,
     /// Every token ever made, with its end. Its id is its index.
     pub(crate) issued: Vec<(Secret, Option<u64>)>,
-    pub(crate) acknowledged: BTreeSet<News>,
+    pub(crate) acknowledged: BTreeSet<TokenEvent>,
     /// The tokens whose revocation has been on all disks at once.
     pub(crate) settled: BTreeSet<TokenId>,
     /// The rare states that this world has been in.
@@ -181,7 +181,7 @@ impl TokenWorld {
 
     fn publish(&mut self, from: usize, tokens: &[Token]) {
         self.join(from, tokens);
-        self.machines[from].waiting.extend(tokens.iter().map(news));
+        self.machines[from].waiting.extend(tokens.iter().map(event_of));
         let body = TokenRequest::Push(tokens[0].clone()).encode().unwrap();
         let push = |to| Message { from, to, call: 0, is_reply: false, body: body.clone() };
         self.messages.extend(others(self.machines.len(), from).map(push));
@@ -192,7 +192,7 @@ impl TokenWorld {
         let TokenMachine { region, heard, .. } = &mut self.machines[at];
         let before = region.set.iter().len();
         region.join(tokens, now_ms);
-        heard.extend(tokens.iter().map(news));
+        heard.extend(tokens.iter().map(event_of));
         if region.set.iter().len() < before {
             self.reached.insert("expired token forgotten");
         }
@@ -236,10 +236,10 @@ impl TokenWorld {
         let is_last = reply.page.is_last;
         let machine = &mut self.machines[at];
         machine.pulls.remove(&peer);
-        // Of a restored peer's news, only revocations count.
+        // Of a restored peer's events, only revocations count.
         machine
             .heard
-            .extend(reply.page.tokens.iter().map(news).filter(|it| it.1 || !reply.is_outdated));
+            .extend(reply.page.tokens.iter().map(event_of).filter(|it| it.1 || !reply.is_outdated));
         machine.is_behind &= !is_last;
         match self.bug {
             Some(TokenBug::RevocationNotPulled) => {
@@ -272,7 +272,7 @@ impl TokenWorld {
             machine.outdated_with.clear();
         }
         self.acknowledged.extend(machine.waiting.drain(..));
-        let is_everywhere = |news| self.machines.iter().all(|it| it.disk.heard.contains(news));
+        let is_everywhere = |event| self.machines.iter().all(|it| it.disk.heard.contains(event));
         let revocations = self.machines[at].heard.iter().filter(|it| it.1 && is_everywhere(it));
         self.settled.extend(revocations.map(|(id, _)| *id));
     }
@@ -296,9 +296,9 @@ impl TokenWorld {
         let heard = backup.heard.clone();
         *disk = Image { file, heard, is_outdated: true };
         self.restart(at);
-        // News is lost with its last durable copy.
+        // An event is lost with its last durable copy.
         self.acknowledged
-            .retain(|news| self.machines.iter().any(|it| it.disk.heard.contains(news)));
+            .retain(|event| self.machines.iter().any(|it| it.disk.heard.contains(event)));
         // A region that hears only restored peers may miss what all of them once knew.
         let count = self.machines.len();
         let outdated: Vec<_> =
@@ -324,7 +324,7 @@ impl TokenMachine {
     }
 }
 
-fn news(token: &Token) -> News {
+fn event_of(token: &Token) -> TokenEvent {
     (token.id, token.issued.is_none())
 }
 

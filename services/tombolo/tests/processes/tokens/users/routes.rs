@@ -20,7 +20,7 @@ enum Action {
 }
 
 /// One write of one user.
-struct Attempt<'a> {
+struct UserWrite<'a> {
     client: &'a RegionClient,
     table: &'a str,
     key: String,
@@ -29,24 +29,24 @@ struct Attempt<'a> {
     expires: bool,
 }
 
-/// Makes an attempt, and returns its outcome. Returns `None` if the route has no such write.
-type Route = fn(&Attempt<'_>) -> Option<String>;
+/// Sends a write, and returns its outcome. Returns `None` if the route has no such write.
+type Route = fn(&UserWrite<'_>) -> Option<String>;
 
 const REST_ROUTES: [(&str, Route); 7] = [
     ("item", by_path),
     ("query", by_query),
-    ("transaction", |attempt| Some(outcome(&attempt.post_entry("/v1/transactions")))),
-    ("batch", |attempt| Some(only_result(&attempt.post_entry("/v1/batch")))),
-    ("dry-batch", |attempt| Some(only_result(&attempt.post_entry("/v1/batch/dry-run")))),
-    ("import", |attempt| import(attempt, None)),
-    ("dry-import", |attempt| import(attempt, Some(&json!({"type": "register"})))),
+    ("transaction", |write| Some(outcome(&write.post_entry("/v1/transactions")))),
+    ("batch", |write| Some(only_result(&write.post_entry("/v1/batch")))),
+    ("dry-batch", |write| Some(only_result(&write.post_entry("/v1/batch/dry-run")))),
+    ("import", |write| import(write, None)),
+    ("dry-import", |write| import(write, Some(&json!({"type": "register"})))),
 ];
 const COUCH_ROUTES: [(&str, Route); 5] = [
     ("put", couch_put),
-    ("post", |attempt| Some(couch_outcome(&attempt.post_couch("", &attempt.couch_document()?)))),
-    ("bulk", |attempt| couch_edit(attempt, "/_bulk_docs")),
-    ("replicate", |attempt| couch_replicate(attempt, "/_bulk_docs")),
-    ("dry-replicate", |attempt| couch_replicate(attempt, "/_bulk_docs_dry_run")),
+    ("post", |write| Some(couch_outcome(&write.post_couch("", &write.couch_document()?)))),
+    ("bulk", |write| couch_edit(write, "/_bulk_docs")),
+    ("replicate", |write| couch_replicate(write, "/_bulk_docs")),
+    ("dry-replicate", |write| couch_replicate(write, "/_bulk_docs_dry_run")),
 ];
 
 impl Action {
@@ -124,18 +124,15 @@ fn cross_routes(region: &LocalRegion, table: &str, routes: &[(&str, Route)]) {
         {
             let key = key(subject, name, action);
             let expires = action == Action::CreateExpiring;
-            let attempt = Attempt { client, table, key, value: action.value(subject), expires };
-            let outcome = route(&attempt);
+            let write = UserWrite { client, table, key, value: action.value(subject), expires };
+            let outcome = route(&write);
             if let Some(outcome) = &outcome {
-                assert_eq!(outcome, action.expected(subject), "{table} {}", attempt.key);
+                assert_eq!(outcome, action.expected(subject), "{table} {}", write.key);
             }
             let is_written = outcome.as_deref() == Some(ACCEPTED) && !name.starts_with("dry");
-            let after = if is_written {
-                attempt.value
-            } else {
-                action.needs_item().then(|| before(subject))
-            };
-            expected.extend(after.map(|value| (attempt.key, value)));
+            let after =
+                if is_written { write.value } else { action.needs_item().then(|| before(subject)) };
+            expected.extend(after.map(|value| (write.key, value)));
         }
     }
     // A region or a node that shows this write shows the earlier ones.
@@ -150,7 +147,7 @@ fn cross_routes(region: &LocalRegion, table: &str, routes: &[(&str, Route)]) {
     assert_eq!(stored.collect::<serde_json::Map<_, _>>(), expected, "{table}");
 }
 
-impl Attempt<'_> {
+impl UserWrite<'_> {
     /// Sends a `PUT` or a `DELETE` to `target`, which ends in `?` or `&`.
     fn put_or_delete(&self, target: &str) -> Option<String> {
         if self.expires && self.table == "revisions" {
@@ -202,40 +199,36 @@ impl Attempt<'_> {
     }
 }
 
-fn by_path(attempt: &Attempt<'_>) -> Option<String> {
-    attempt.put_or_delete(&(item(attempt.table, &attempt.key) + "?"))
+fn by_path(write: &UserWrite<'_>) -> Option<String> {
+    write.put_or_delete(&(item(write.table, &write.key) + "?"))
 }
 
-fn by_query(attempt: &Attempt<'_>) -> Option<String> {
-    attempt.put_or_delete(&format!(
-        "/v1/tables/{}/item?key={}&",
-        attempt.table,
-        escaped(&attempt.key)
-    ))
+fn by_query(write: &UserWrite<'_>) -> Option<String> {
+    write.put_or_delete(&format!("/v1/tables/{}/item?key={}&", write.table, escaped(&write.key)))
 }
 
-fn by_patch(attempt: &Attempt<'_>) -> Option<String> {
-    let target = format!("{}?{}", item(attempt.table, &attempt.key), attempt.ttl());
-    let patch = json!({"merge": attempt.value.as_ref()?});
-    Some(outcome(&attempt.client.call("PATCH", &target, Some(&patch))))
+fn by_patch(write: &UserWrite<'_>) -> Option<String> {
+    let target = format!("{}?{}", item(write.table, &write.key), write.ttl());
+    let patch = json!({"merge": write.value.as_ref()?});
+    Some(outcome(&write.client.call("PATCH", &target, Some(&patch))))
 }
 
-fn by_claim(attempt: &Attempt<'_>) -> Option<String> {
-    let value = attempt.value.as_ref().filter(|_| attempt.key.contains("Create"))?.to_string();
-    let target = format!("{}?scope=global&{}", item(attempt.table, &attempt.key), attempt.ttl());
+fn by_claim(write: &UserWrite<'_>) -> Option<String> {
+    let value = write.value.as_ref().filter(|_| write.key.contains("Create"))?.to_string();
+    let target = format!("{}?scope=global&{}", item(write.table, &write.key), write.ttl());
     let reply =
-        attempt.client.client().send("PUT", &target, &[("If-None-Match", "*")], value.as_bytes());
+        write.client.client().send("PUT", &target, &[("If-None-Match", "*")], value.as_bytes());
     Some(outcome(&reply.unwrap()))
 }
 
-fn import(attempt: &Attempt<'_>, dry_run: Option<&Value>) -> Option<String> {
-    let mut line = json!({"key": attempt.key, "value": attempt.value.as_ref()?});
-    if attempt.expires {
+fn import(write: &UserWrite<'_>, dry_run: Option<&Value>) -> Option<String> {
+    let mut line = json!({"key": write.key, "value": write.value.as_ref()?});
+    if write.expires {
         line["expires_at_ms"] = FAR_MS.into();
     }
     let body = json!({"lines": [line], "dry_run": dry_run});
-    let path = format!("/v1/tables/{}/import", attempt.table);
-    Some(only_result(&attempt.client.call("POST", &path, Some(&body))))
+    let path = format!("/v1/tables/{}/import", write.table);
+    Some(only_result(&write.client.call("POST", &path, Some(&body))))
 }
 
 fn only_result(reply: &HttpReply) -> String {
@@ -243,28 +236,28 @@ fn only_result(reply: &HttpReply) -> String {
     result["status"].as_u64().map_or_else(|| reply.text(), |status| outcome_of(status, result))
 }
 
-fn couch_put(attempt: &Attempt<'_>) -> Option<String> {
-    let document = attempt.couch_document()?;
-    let reply = if attempt.value.is_some() {
-        attempt.client.call("PUT", &attempt.couch_path(), Some(&document))
+fn couch_put(write: &UserWrite<'_>) -> Option<String> {
+    let document = write.couch_document()?;
+    let reply = if write.value.is_some() {
+        write.client.call("PUT", &write.couch_path(), Some(&document))
     } else {
         let rev = document["_rev"].as_str().unwrap();
-        attempt.client.call("DELETE", &format!("{}?rev={rev}", attempt.couch_path()), None)
+        write.client.call("DELETE", &format!("{}?rev={rev}", write.couch_path()), None)
     };
     Some(couch_outcome(&reply))
 }
 
-fn couch_edit(attempt: &Attempt<'_>, call: &str) -> Option<String> {
-    Some(couch_outcome(&attempt.post_couch(call, &json!({"docs": [attempt.couch_document()?]}))))
+fn couch_edit(write: &UserWrite<'_>, call: &str) -> Option<String> {
+    Some(couch_outcome(&write.post_couch(call, &json!({"docs": [write.couch_document()?]}))))
 }
 
-fn couch_replicate(attempt: &Attempt<'_>, call: &str) -> Option<String> {
-    let mut document = attempt.couch_document()?;
+fn couch_replicate(write: &UserWrite<'_>, call: &str) -> Option<String> {
+    let mut document = write.couch_document()?;
     let parent = document["_rev"].as_str().map(|rev| rev.strip_prefix("1-").unwrap().to_owned());
     let ids: Vec<_> = ["f".to_owned()].into_iter().chain(parent).collect();
     document["_rev"] = format!("{}-f", ids.len()).into();
     document["_revisions"] = json!({"start": ids.len(), "ids": ids});
-    Some(couch_outcome(&attempt.post_couch(call, &json!({"docs": [document], "new_edits": false}))))
+    Some(couch_outcome(&write.post_couch(call, &json!({"docs": [document], "new_edits": false}))))
 }
 
 /// Translates an answer of `/couch`. A broken rule must be `forbidden`, and a quota must fail the request with 507.

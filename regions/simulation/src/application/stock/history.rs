@@ -1,4 +1,4 @@
-//! The book lists every call on a bounded counter with its reply. It is checked once the regions agree.
+//! The history lists every call on a bounded counter with its reply. It is checked once the regions agree.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -48,7 +48,7 @@ pub(super) struct StockCall {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Book(Vec<StockCall>);
+pub(super) struct StockHistory(Vec<StockCall>);
 
 impl StockAction {
     pub(super) fn operation(self) -> Operation {
@@ -89,7 +89,7 @@ impl StockCall {
     }
 }
 
-impl Book {
+impl StockHistory {
     pub(super) fn record(&mut self, entry: StockCall) {
         self.0.push(entry);
     }

@@ -1,7 +1,8 @@
 //! The version of a void write never matches again, and that of an inherited write still does.
 //!
-//! Each region has a clerk, who rewrites one deed until a write stays unconfirmed. If the region shows that write, the
-//! clerk keeps its version, and leaves the deed alone. The version is used once the collection horizon has passed it.
+//! Each region has a client that rewrites one item until a write stays unconfirmed. If the region shows that write,
+//! the client keeps its version, and leaves the item alone. It uses the version as the condition of a write once the
+//! collection horizon has passed it.
 
 use core::time::Duration;
 
@@ -17,11 +18,11 @@ use crate::coverage::PathKind;
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
 
-/// Registers in the group of the bank.
-pub(super) const DEEDS: &str = "deeds";
+/// The table of these items. It has registers, and is in the group of the bank.
+pub(super) const ETAGS: &str = "etags";
 
 const PAUSE: Duration = Duration::from_millis(500);
-/// A clerk gives a write up before a failover can void it.
+/// A client gives a write up before a failover can void it.
 const WRITE_TIMEOUT: Duration = Duration::from_millis(800);
 /// The pauses within which the horizon passes a version. It never passes a write that was lost with its region.
 const HORIZON_PAUSES_MAX: usize = 20;
@@ -35,17 +36,17 @@ pub(super) struct ShownWrite {
 }
 
 impl Application<'_> {
-    /// Writes deeds in `region` until the world heals. Returns the unconfirmed writes that it has seen.
-    pub(super) async fn write_deeds(self, region: RegionIndex) -> Vec<ShownWrite> {
+    /// Writes items in `region` until the world heals. Returns the unconfirmed writes that it has seen.
+    pub(super) async fn collect_unconfirmed_writes(self, region: RegionIndex) -> Vec<ShownWrite> {
         let mut seen = Vec::new();
         let mut key = self.0.next_number();
         while !self.0.is_healed() {
             sleep(PAUSE).await;
             let value = self.0.next_number();
-            let deed = write(DEEDS, key, Operation::Put(json(&value.to_string())));
+            let put = write(ETAGS, key, Operation::Put(json(&value.to_string())));
             let guarantees = Guarantees { timeout: WRITE_TIMEOUT, ..Guarantees::default() };
             let options = WriteOptions { guarantees, ..WriteOptions::default() };
-            if matches!(self.write_one(region, deed, options).await, Some(Ok(_))) {
+            if matches!(self.write_one(region, put, options).await, Some(Ok(_))) {
                 continue;
             }
             if let Some(Ok(shown)) = self.show(region, key).await
@@ -58,13 +59,13 @@ impl Application<'_> {
         seen
     }
 
-    /// Reads a deed as `region` has it.
+    /// Reads an item as `region` has it.
     async fn show(self, region: RegionIndex, key: u64) -> CallResult<ShownWrite> {
         let name = short_key(&key.to_string());
         let consistency = Some(Consistency::Eventual);
         let guarantees = Guarantees { consistency, ..Guarantees::default() };
         let read = self.call_tagging(region, async move |client| {
-            client.get(DEEDS, &name, None, guarantees).await
+            client.get(ETAGS, &name, None, guarantees).await
         });
         Some(read.await?.map(|(read, starts)| {
             let version = tagged(read.item.version.clone(), &StartTags::default(), &starts);
@@ -72,21 +73,21 @@ impl Application<'_> {
         }))
     }
 
-    /// Writes on each of the versions, after healing. That must succeed exactly if the deed still has the value.
+    /// Writes on each of the versions, after healing. That must succeed exactly if the item still has the value.
     pub(super) async fn use_versions(self, seen: Vec<ShownWrite>) -> Result<(), Violation> {
         let Some(region) = self.living_regions().next() else { return Ok(()) };
         let versions = seen.iter().flat_map(|write| write.item.version.iter());
         let is_collected = self.await_horizon(region, versions.collect()).await;
         for ShownWrite { key, item, version } in seen {
             let now = loop {
-                match self.get(region, DEEDS, key, Consistency::Strong).await {
+                match self.get(region, ETAGS, key, Consistency::Strong).await {
                     Some(Ok(now)) => break now,
-                    _ => self.0.wait_to_retry(DEEDS, region).await?,
+                    _ => self.0.wait_to_retry(ETAGS, region).await?,
                 }
             };
             let condition = Some(Condition::Versions(vec![version.clone()]));
-            let deed = ItemWrite { condition, ..write(DEEDS, key, Operation::Put(json("0"))) };
-            let has_matched = match self.write_one(region, deed, WriteOptions::default()).await {
+            let put = ItemWrite { condition, ..write(ETAGS, key, Operation::Put(json("0"))) };
+            let has_matched = match self.write_one(region, put, WriteOptions::default()).await {
                 Some(Ok(_)) => true,
                 Some(Err(failure)) if failure.code == ErrorCode::VersionMismatch => false,
                 _ => continue,
@@ -98,7 +99,7 @@ impl Application<'_> {
                 let verdict = if has_matched { "accepts" } else { "refuses" };
                 let [now, then] = [&now, &item].map(values);
                 let detail =
-                    format!("deed {key} is {now:?}, and {verdict} {version:?} of {then:?}");
+                    format!("item {key} is {now:?}, and {verdict} {version:?} of {then:?}");
                 let is_excused = self.0.survey().await.incidents.has_unrecorded_start;
                 self.0
                     .excuse(Invariant::Linearizable.violated(detail), has_matched && is_excused)?;
