@@ -87,3 +87,18 @@ fn a_table_that_was_stored_without_its_preset_is_repeated_only_with_equal_quorum
     assert!(is_repetition(&mut a, with(balanced(3))));
     assert!(!is_repetition(&mut a, with(balanced(5))));
 }
+
+#[test]
+fn no_volatile_cache_is_drafted_before_every_member_reads_it() {
+    let eviction = crate::EvictionPolicy::Volatile;
+    let schema = crate::Schema { bytes_max: Some(1_000), eviction, ..crate::Schema::default() };
+    let cache = TableShape { schema: Arc::new(schema), ..shape(DataType::Redis) };
+    let mut a = leader("a");
+    let refused = functions::call(&mut a, TableOperation::Define(cache.clone()));
+    assert_eq!(refused, Err(WriteRefusal::UpgradeNeeded { protocol_min: 6 }));
+
+    let mut catalog = Catalog::default();
+    catalog.upgrade(6);
+    a.replace_catalog(Arc::new(catalog));
+    assert!(matches!(functions::call(&mut a, TableOperation::Define(cache)), Ok(Some(_))));
+}

@@ -16,8 +16,12 @@ fn an_equal_definition_is_no_change_and_another_one_is_refused() {
 fn repeating_an_alteration_changes_nothing() {
     let mut a = leader("a");
     let table = TableId(define(&mut a, "users", DataType::Register).dot);
+    // The first alteration records what the table was created with.
+    let first = a.alter(1_000, "users", Consistency::Session).unwrap().unwrap();
+    assert!(matches!(first.body, Body::Redefine(_)), "{first:?}");
+    a.alter(1_000, "users", Consistency::Eventual).unwrap().unwrap();
     let change = a.alter(1_000, "users", Consistency::Session).unwrap().unwrap();
-    assert_eq!(change.dot, Dot::new(replica("a"), 2));
+    assert_eq!(change.dot, Dot::new(replica("a"), 4));
     assert_eq!(change.body, Body::Alter { table, consistency: Consistency::Session });
     let before = a.applied().clone();
     assert_eq!(a.alter(1_000, "users", Consistency::Session), Ok(None));
@@ -28,10 +32,10 @@ fn repeating_an_alteration_changes_nothing() {
         (altered.shape.consistency, altered.last_changed_by()),
         (Consistency::Session, change.dot)
     );
-    // The original definition no longer matches the table.
+    // The original definition stays a repetition.
     let name = TableName::new("users").unwrap();
     let redefined = a.define(1_000, &name, &shape(DataType::Register));
-    assert_eq!(redefined, Err(WriteRefusal::TableExists));
+    assert_eq!(redefined, Ok(None));
 }
 
 #[test]
@@ -104,6 +108,7 @@ fn an_idempotency_record_replicates_with_its_change() {
     let mut altered =
         TableDefinition { altered: Some(Dot::new(replica("a"), 2)), ..defined.clone() };
     altered.shape.consistency = Consistency::Session;
+    altered.created_with = Some((Strategy::MultiLeader, Consistency::Eventual));
     let bodies: Vec<_> = responses.iter().map(|response| response.body.clone()).collect();
     let [defined, altered] = [defined, altered].map(|table| RecordedBody::Table(Arc::new(table)));
     assert_eq!(bodies, [defined, altered, RecordedBody::Empty]);
