@@ -65,6 +65,8 @@ pub enum Invariant {
     Uninterrupted,
     /// A majority agrees, and so does a promoted survivor. The others follow when they return.
     Majority,
+    /// No fault makes the code of a region panic.
+    Asserted,
     /// A region keeps running as long as its disk works.
     Alive,
 }
@@ -103,6 +105,7 @@ impl Invariant {
             Self::Available => "every table serves after the faults end",
             Self::Uninterrupted => "one fault only delays the clients of healthy regions",
             Self::Majority => "a majority can decide, and so can a promoted survivor",
+            Self::Asserted => "no assertion of a region fails",
             Self::Alive => "a region keeps running as long as its disk works",
         }
     }

@@ -20,6 +20,7 @@ mod losses;
 mod observations;
 mod operators;
 mod outages;
+mod panics;
 mod processes;
 mod promotion;
 mod recorder;
@@ -152,8 +153,13 @@ pub(crate) struct World {
 /// The polling interval of a healed world, in µs.
 const POLL_EVERY_US: u64 = 100_000;
 
-/// Runs a plan's world to its end. Any panic counts as an unexpected region failure.
+/// Runs a plan's world to its end. A panic of a region is its violation, because any other may follow from that.
 pub fn run(plan: &WorldPlan) -> WorldOutcome {
+    let (outcome, panic) = panics::watch(|| run_or_fail(plan));
+    WorldOutcome { violation: panic.or(outcome.violation), ..outcome }
+}
+
+fn run_or_fail(plan: &WorldPlan) -> WorldOutcome {
     let world = AssertUnwindSafe(|| run_to_the_end(plan));
     let detail = match catch_unwind(world) {
         Ok(Ok(outcome)) => return outcome,
