@@ -65,6 +65,9 @@ impl Intake {
         let Some(first) = batch.changes.first() else {
             return Err(BatchRefusal::Malformed { origin });
         };
+        if first.change.dot.seq.checked_add(batch.changes.len() as u64).is_none() {
+            return Err(BatchRefusal::Malformed { origin });
+        }
         let max = self.limits.streams_max;
         if self.streams.len() >= max && !self.streams.contains_key(&origin) {
             return Err(BatchRefusal::TooManyStreams { origin, max });
