@@ -17,6 +17,7 @@ mod drafts;
 mod group_commit;
 mod importing;
 pub(crate) mod intake;
+mod invariants;
 pub(crate) mod journal;
 mod large_join;
 mod layers;
@@ -340,6 +341,7 @@ impl LeaderActor {
         if change.dot.replica == self.machine.replica() && change.dot.seq != last + 1 {
             return self.fail(&OutOfSequence { seq: change.dot.seq, last });
         }
+        self.check_local_change(&change);
         self.metrics.changes_local.inc();
         self.observe_authored(&change);
         let is_long = encoded.is_some();

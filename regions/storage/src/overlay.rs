@@ -365,7 +365,11 @@ impl Overlay {
 
     /// Makes a durable group visible; `end` is the journal position after it. Groups must be published in
     /// closing order. Returns the result of [`Self::next_layer`].
+    ///
+    /// # Panics
+    /// Panics if they are not. The view would show the items of an earlier group that may not be durable.
     pub fn publish(&mut self, group: &CommitGroup, end: JournalPosition) -> Option<SealedLayer> {
+        assert_eq!(group.commit, self.view.load().commit + 1, "groups are published in order");
         let next = View {
             commit: group.commit,
             layers: self.layers(),
@@ -392,6 +396,19 @@ impl Overlay {
             });
         }
         self.next_layer()
+    }
+
+    /// Checks the invariants that need a scan. Only tests and simulated regions call it.
+    ///
+    /// # Panics
+    /// Panics if one is broken.
+    pub fn check_invariants(&self) {
+        let published = self.view.load().commit;
+        assert!(published < self.commit, "no view shows the open group");
+        assert!(self.oldest_read <= published, "the layers keep the versions of the present view");
+        self.cache.check_invariants();
+        self.pins.check_invariants(self.active_number);
+        self.tentative.check_invariants();
     }
 }
 

@@ -309,6 +309,7 @@ impl TestStore {
     /// Materializes and installs a layer.
     pub(crate) fn install(&mut self, sealed: &SealedLayer) {
         let installed = self.materializer.materialize(sealed).unwrap();
+        self.overlay.check_invariants();
         self.overlay.install(installed);
     }
 }

@@ -254,6 +254,7 @@ impl RaftGroup {
         let store = self.node.mut_store();
         store.entries.retain(|kept| kept.index > entry.index);
         let snapshot = Arc::make_mut(&mut store.snapshot);
+        assert_eq!(entry.index, snapshot.index + 1, "each entry is applied once, in order");
         (snapshot.index, snapshot.term) = (entry.index, entry.term);
         match mapping::entry(entry)?.command {
             RaftCommand::Noop => {}

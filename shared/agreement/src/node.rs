@@ -153,6 +153,7 @@ impl RaftParticipant {
     fn replace_group(&mut self, group: Option<RaftGroup>) {
         self.term_floor = self.term();
         self.group = group;
+        assert!(self.term() >= self.term_floor, "a node's term never falls");
         self.effects = Effects { must_sync: true, ..Effects::default() };
         (self.proposal, self.defunct_since) = (None, None);
         self.reads.restart();
@@ -212,7 +213,11 @@ impl RaftParticipant {
     }
 
     /// Reports that the record of the last [`NodeStep::Persist`] is durable.
+    ///
+    /// # Panics
+    /// Panics if no record was due.
     pub fn synced(&mut self) {
+        assert!(self.effects.must_sync, "each revision belongs to one written record");
         self.own.revision += 1;
         self.effects.must_sync = false;
     }

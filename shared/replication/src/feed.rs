@@ -192,6 +192,10 @@ impl FeedChange {
         after.learn(self.written.dot);
         after
     }
+
+    fn assert_has_entry(&self) {
+        assert!(!self.changed.is_empty(), "a batch lists only changes that have entries");
+    }
 }
 
 impl FeedBatch {

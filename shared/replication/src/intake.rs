@@ -8,6 +8,7 @@
 //! later.
 
 mod holders;
+mod invariants;
 mod origin_losses;
 mod refusal;
 mod requests;

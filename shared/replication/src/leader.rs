@@ -177,6 +177,15 @@ impl Leader {
         self.refresh_deps();
     }
 
+    /// Checks the invariants that need a scan. Only tests and simulated regions call it.
+    ///
+    /// # Panics
+    /// Panics if one is broken.
+    pub fn check_invariants(&self) {
+        let others = self.applied().iter().filter(|(replica, _)| *replica != self.replica);
+        assert!(self.deps.iter().eq(others), "a local change depends on all applied changes");
+    }
+
     /// Allocates the next dot, and a stamp later than `seen`. The caller must not refuse the command
     /// afterwards.
     fn allocate_dot(

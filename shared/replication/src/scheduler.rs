@@ -256,7 +256,11 @@ impl<M> Scheduler<M> {
     }
 
     /// Ends the waits that have become futile. `now_ms` is a monotonic time.
+    ///
+    /// # Panics
+    /// Panics unless the timer was [set](Output::SetTimer).
     pub fn handle_timer(&mut self, now_ms: u64, pressure: &Pressure) {
+        assert!(self.is_timer_set, "only one timer runs");
         self.is_timer_set = false;
         if self.has_turn_due() && !pressure.has_room_for(WriteClass::Large) {
             self.turns.stall.extend_to(now_ms);
@@ -289,6 +293,26 @@ impl<M> Scheduler<M> {
             }
         });
         counts.map(|(_, count)| count).sum()
+    }
+
+    /// Checks the invariants that need a scan. Only tests and simulated regions call it.
+    ///
+    /// # Panics
+    /// Panics if one is broken.
+    pub fn check_invariants(&self) {
+        self.queues.check_invariants();
+        for (wait, count) in self.queues.lengths() {
+            match wait {
+                Wait::OwnLoad(id) | Wait::SharedLoad(id) => {
+                    assert!(self.loads.is_running(id), "a message waits only for a running load");
+                }
+                Wait::Staging => {
+                    assert_eq!(count, 1, "only one change is prepared at a time");
+                    assert!(self.turns.is_preparing(), "a prepared change holds its items");
+                }
+                _ => {}
+            }
+        }
     }
 
     fn note_progress(&mut self) {

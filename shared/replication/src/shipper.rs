@@ -115,6 +115,10 @@ impl Window {
         while let Some(extent) = self.in_flight.pop_front_if(|extent| extent.last <= seq) {
             self.in_flight_bytes -= extent.bytes;
         }
+        assert!(
+            !self.in_flight.is_empty() || self.in_flight_bytes == 0,
+            "a window without batches counts no bytes"
+        );
     }
 }
 
@@ -161,12 +165,7 @@ impl Shipper {
             Input::Requested { origin, after, up_to } => {
                 return self.serve_request(origin, after, up_to);
             }
-            Input::Loaded { origin, extent } => {
-                // Relayed streams need no window, because the peer requests each batch.
-                if origin.region == self.region {
-                    self.windows.entry(origin).or_default().send(extent);
-                }
-            }
+            Input::Loaded { origin, extent } => self.record_sent(origin, extent),
             Input::Released { origin, after } if origin.region == self.region => {
                 return self.refuse_log(origin, after);
             }
@@ -188,6 +187,25 @@ impl Shipper {
     /// Returns the bytes sent but not yet acknowledged.
     pub fn in_flight_bytes(&self) -> usize {
         self.windows.values().map(|window| window.in_flight_bytes).sum()
+    }
+
+    /// Checks the invariants that need a scan. Only tests and simulated regions call it.
+    ///
+    /// # Panics
+    /// Panics if one is broken.
+    pub fn check_invariants(&self) {
+        for window in self.windows.values() {
+            let bytes: usize = window.in_flight.iter().map(|extent| extent.bytes).sum();
+            assert_eq!(window.in_flight_bytes, bytes, "a window counts the bytes of its batches");
+        }
+    }
+
+    fn record_sent(&mut self, origin: ReplicaId, extent: BatchExtent) {
+        assert!(extent.last <= self.tail.get(&origin), "only durable changes are shipped");
+        // Relayed streams need no window, because the peer requests each batch.
+        if origin.region == self.region {
+            self.windows.entry(origin).or_default().send(extent);
+        }
     }
 
     /// Picks the next batch from the local streams.
@@ -282,6 +300,13 @@ mod tests {
         assert_eq!(shipper.handle(acknowledged(&[("a", 4)])), load("a", 4, 9));
         assert_eq!(shipper.handle(loaded("a", 7, 10)), load("a", 7, 9));
         assert_eq!(shipper.handle(loaded("a", 9, 10)), None);
+        shipper.check_invariants();
+    }
+
+    #[test]
+    #[should_panic(expected = "only durable changes are shipped")]
+    fn a_batch_beyond_the_durable_log_is_a_panic() {
+        shipper(&[("a", 9)]).handle(loaded("a", 10, 10));
     }
 
     #[test]

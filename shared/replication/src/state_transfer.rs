@@ -240,6 +240,10 @@ impl StateTransfer {
         }
         let is_over = self.pulling.is_none() && !self.is_merging;
         if is_over && let Some(head) = self.head.take() {
+            assert!(
+                self.wanted.is_empty() && self.ready.is_empty(),
+                "streams are adopted only after all parts are merged"
+            );
             self.stage = TransferStage::Adopting;
             out.push(Output::Adopt(head));
         }

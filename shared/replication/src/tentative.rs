@@ -48,6 +48,7 @@ impl Tentative {
 
     /// Adds the item at `index`, which follows all added before.
     pub(crate) fn add(&mut self, index: usize, increment: i64) -> TentativeItem {
+        assert!(self.increments.len() <= index, "items are marked in their order");
         if increment != 0 {
             self.increments.resize(index, 0);
             self.increments.push(increment);

@@ -113,7 +113,10 @@ impl LeaderActor {
         self.overlay.set_uptime(instant() - self.started);
         let staged = self.stage_start_record().and_then(|()| self.announce(ctx));
         match staged.and_then(|()| self.overlay.close_group(self.machine.catalog())) {
-            Ok(None) => self.stop_if_done(ctx),
+            Ok(None) => {
+                assert!(self.group.waiters.is_empty(), "no caller waits for an empty group");
+                self.stop_if_done(ctx);
+            }
             Ok(Some(group)) => {
                 #[expect(clippy::cast_precision_loss, reason = "groups are small")]
                 self.metrics.group_changes.observe(group.changes as f64);
@@ -137,6 +140,8 @@ impl LeaderActor {
     }
 
     fn commit(&mut self, closed: PendingGroup, ctx: &mut Context<Self>) {
+        assert!(self.pending_group.is_none(), "no group passes one that waits for the disk");
+        assert!(!self.is_failed, "a leader that has failed writes nothing");
         match self.journal.append(&closed.group) {
             Ok(Ok(end)) => {
                 self.publish(closed, end, ctx);
@@ -156,6 +161,7 @@ impl LeaderActor {
 
     /// Makes a durable group visible and notifies its waiters and the listeners.
     fn publish(&mut self, closed: PendingGroup, end: JournalPosition, ctx: &mut Context<Self>) {
+        assert!(self.journal.is_synced(), "a view holds only durable changes");
         let PendingGroup { mut group, waiters } = closed;
         let now = instant();
         let mut sealed = None;

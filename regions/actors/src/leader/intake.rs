@@ -242,8 +242,15 @@ impl IntakeActor {
             outputs.extend(self.machine.check_stalls(now_ms, peer, self.views.load().vector()));
         }
         let performed = self.perform(outputs, delivery);
-        self.metrics.held_back_bytes.set(self.machine.held_bytes() as u64);
+        self.end_step();
         performed
+    }
+
+    fn end_step(&self) {
+        self.metrics.held_back_bytes.set(self.machine.held_bytes() as u64);
+        if host::is_simulated() {
+            self.machine.check_invariants();
+        }
     }
 
     /// Performs the state machine's outputs. Changes for the leader go into `delivery`.
@@ -331,9 +338,10 @@ impl IntakeActor {
             self.machine.record_refused_change(monotonic_ms(), *sender, *dot, cause);
         }
         let outputs = self.machine.rewind(monotonic_ms(), (*dot, *sender), streams);
-        // These outputs only request changes: none refuses or applies any.
-        self.perform(outputs, &mut Vec::new()).ok();
-        self.metrics.held_back_bytes.set(self.machine.held_bytes() as u64);
+        let mut delivery = Vec::new();
+        let performed = self.perform(outputs, &mut delivery);
+        assert!(performed.is_ok() && delivery.is_empty(), "a rewind only requests changes");
+        self.end_step();
     }
 }
 

@@ -82,6 +82,10 @@ impl LeaderJournal {
         Ok(self.store.end())
     }
 
+    pub(crate) fn is_synced(&self) -> bool {
+        self.store.is_synced()
+    }
+
     pub(crate) fn release_before(&mut self, segment: u64) {
         self.store.release_before(segment);
     }

@@ -95,6 +95,7 @@ impl LeaderActor {
     }
 
     fn handle_installed(&mut self, installed: MaterializedLayer, ctx: &mut Context<Self>) {
+        self.check_overlay();
         self.replay_from.send_replace(installed.replay_from);
         let retired = self.overlay.install(installed);
         // The materializer frees the layer before it takes the next. If the send fails, it is freed here.

@@ -115,6 +115,7 @@ impl LeaderActor {
         if let Some(reason) = applied.quarantined {
             tracing::error!(%dot, %reason, "cannot apply a change; quarantined it");
         }
+        self.check_causal_order(&sealed.change);
         self.metrics.changes_remote.inc();
         self.count_conflicts(&applied.states)?;
         let is_visible = applied.quarantined.is_none() && applied.void.is_empty();

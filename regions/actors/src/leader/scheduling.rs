@@ -208,6 +208,7 @@ impl LeaderActor {
             }
         }
         self.metrics.parked_writes.set(self.scheduler.waiting_for_storage() as u64);
+        self.check_invariants();
     }
 
     pub(super) fn pressure(&self) -> Pressure {

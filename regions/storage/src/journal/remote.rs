@@ -129,6 +129,10 @@ impl JournalStore for RemoteJournal {
         Ok(())
     }
 
+    fn is_synced(&self) -> bool {
+        true
+    }
+
     fn end(&self) -> JournalPosition {
         self.view.load().end
     }

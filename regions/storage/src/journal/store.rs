@@ -18,6 +18,9 @@ pub trait JournalStore: Send + Debug {
     /// Makes all appended frames durable and readable.
     fn sync(&mut self) -> Result<(), AppendError>;
 
+    /// Returns true if all appended frames are durable.
+    fn is_synced(&self) -> bool;
+
     /// Returns the position of the next frame.
     fn end(&self) -> JournalPosition;
 
@@ -43,6 +46,10 @@ impl JournalStore for Journal {
 
     fn sync(&mut self) -> Result<(), AppendError> {
         self.sync()
+    }
+
+    fn is_synced(&self) -> bool {
+        self.unsynced_frames() == Some(0)
     }
 
     fn end(&self) -> JournalPosition {

@@ -203,6 +203,7 @@ impl Journal {
         self.buffer.clear();
         self.encode((FrameRole::Head, next.number, 0), head_bytes, &head_pieces);
         self.encode((FrameRole::Payload, next.number, 1), payload_bytes, pieces);
+        assert_eq!(self.buffer.len() as u64, needed, "a segment has room for its first frames");
         self.write_buffer(&*next.file, JournalPosition { segment: next.number, offset: 0 })?;
 
         let file_bytes = next.file_bytes.max(needed);
@@ -227,7 +228,7 @@ impl Journal {
     }
 
     /// Returns the number of unsynced frames, or `None` if it overflows the header field.
-    fn unsynced_frames(&self) -> Option<u16> {
+    pub(super) fn unsynced_frames(&self) -> Option<u16> {
         u16::try_from(self.next_number - self.durable_number).ok()
     }
 

@@ -51,8 +51,10 @@ impl Versions {
         mut dropped: impl FnMut(&ItemState),
     ) {
         let mut chain = self.0.lock();
+        let newest = chain.last().map(|(newest, _)| *newest);
+        assert!(newest <= Some(commit), "an item's versions are in the order of their groups");
         // No reader can see the first of two writes in one group.
-        if chain.last().is_some_and(|(newest, _)| *newest == commit)
+        if newest == Some(commit)
             && let Some((_, between)) = chain.pop()
         {
             dropped(&between);

@@ -56,6 +56,14 @@ impl Pins {
         self.of_active_layer = PinnedBytes::default();
     }
 
+    pub(super) fn check_invariants(&self, active_layer: u64) {
+        let bytes: usize = self.items.values().map(|item| item.bytes).sum();
+        assert_eq!(self.of_all_layers.total, bytes, "the layers count the bytes that they pin");
+        let active = self.items.values().filter(|item| item.layer == active_layer);
+        let bytes: usize = active.map(|item| item.bytes).sum();
+        assert_eq!(self.of_active_layer.total, bytes, "the active layer counts its own pins");
+    }
+
     /// Unpins the items that no layer from the number `oldest` on has.
     pub(super) fn release_before(&mut self, oldest: u64) -> ReleasedPins {
         let released = self.items.extract_if(.., |_, item| item.layer < oldest);

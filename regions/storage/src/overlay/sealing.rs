@@ -71,11 +71,15 @@ impl Overlay {
 
     /// Adopts the new snapshot, in place of the layer that it took over. Drop the result off the critical
     /// path.
+    ///
+    /// # Panics
+    /// Panics if that layer is not the oldest sealed one, or its last group is not published.
     pub fn install(&mut self, materialized: MaterializedLayer) -> RetiredLayer {
         self.snapshot = materialized.snapshot;
         self.is_materializing = false;
         self.has_work = materialized.has_work;
         let taken = self.pending.pop_front_if(|_| materialized.has_layer);
+        assert_eq!(taken.is_some(), materialized.has_layer, "a layer is installed once");
         self.snapshot_commit = taken.as_ref().map_or(self.snapshot_commit, |it| it.commit);
         let layer = taken.map(|it| it.layer);
         let pins = self.pins.release_before(self.active_number - self.pending.len() as u64);
@@ -85,6 +89,7 @@ impl Overlay {
             self.seal_between_groups();
         }
         let view = self.view.load();
+        assert!(self.snapshot_commit <= view.commit, "the state holds only published groups");
         let next = View {
             commit: view.commit,
             layers: self.layers(),
@@ -148,6 +153,7 @@ impl Overlay {
 
     /// Seals the active layer after the last closed group, which need not be published yet.
     pub(super) fn seal_between_groups(&mut self) {
+        assert_eq!(self.frame.records(), 0, "a layer ends between two groups");
         let view = self.view.load_full();
         let commit = self.commit - 1;
         let joined = self.joined_ahead();

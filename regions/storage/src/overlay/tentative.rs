@@ -48,7 +48,8 @@ impl TentativeItems {
         if let Some(index) = self.0.get_mut(&item.table)
             && let Some((earliest, bytes)) = index.by_key.remove(&item.key)
         {
-            index.by_write.remove(&place(earliest));
+            let was_listed = index.by_write.remove(&place(earliest));
+            assert!(was_listed, "a tentative item is listed under its earliest write");
             index.bytes -= bytes;
             if let Some((held, bytes)) = index.pins.remove(&item.key) {
                 index.pinned_bytes -= bytes;
@@ -66,6 +67,16 @@ impl TentativeItems {
                 index.pins.insert(item.key.clone(), (pin, state.loaded_bytes()));
                 index.pinned_bytes += state.loaded_bytes();
             }
+        }
+    }
+
+    pub(super) fn check_invariants(&self) {
+        for index in self.0.values() {
+            assert_eq!(index.by_write.len(), index.by_key.len(), "a tentative item is listed once");
+            let bytes: usize = index.by_key.values().map(|(_, bytes)| bytes).sum();
+            assert_eq!(index.bytes, bytes, "a table counts the bytes of its undo logs");
+            let pinned_bytes: usize = index.pins.values().map(|(_, bytes)| bytes).sum();
+            assert_eq!(index.pinned_bytes, pinned_bytes, "a table counts the bytes that it pins");
         }
     }
 

@@ -32,6 +32,16 @@ fn staged_writes_are_visible_only_to_the_leader() {
 }
 
 #[test]
+#[should_panic(expected = "groups are published in order")]
+fn publishing_a_group_before_an_earlier_one_is_a_panic() {
+    let (mut region, k) = with_item(NEVER_SEALS);
+    region.put(&k, 1);
+    let _unpublished = region.group();
+    region.put(&k, 2);
+    region.commit();
+}
+
+#[test]
 fn publishing_a_group_does_not_expose_the_next() {
     let (mut region, k) = with_item(NEVER_SEALS);
     region.put(&k, 1);

@@ -82,6 +82,12 @@ impl WriteCache {
         }
     }
 
+    pub(crate) fn check_invariants(&self) {
+        let sizes = self.items.iter().map(|(key, item)| ITEM_BYTES + key.len() + item.bytes);
+        assert_eq!(self.bytes, sizes.sum::<usize>(), "the write cache counts its items' bytes");
+        assert!(self.bytes <= self.bytes_max, "the write cache stays within its limit");
+    }
+
     fn evict(&mut self) {
         while self.bytes > self.bytes_max {
             let Some((key, mut item)) = self.items.pop_lru() else { break };

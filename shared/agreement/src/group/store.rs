@@ -24,6 +24,8 @@ impl RaftStore {
     pub(super) fn append(&mut self, entries: Vec<pb::Entry>) {
         if let Some(first) = entries.first() {
             self.entries.retain(|entry| entry.index < first.index);
+            let last = self.entries.last().map_or(self.snapshot.index, |entry| entry.index);
+            assert_eq!(first.index, last + 1, "Raft's log has no gaps, and keeps what is applied");
         }
         self.entries.extend(entries);
     }

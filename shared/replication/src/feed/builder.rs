@@ -107,7 +107,7 @@ impl BatchBuilder {
         for (place, changed) in self.entries {
             self.changes.entry(place.change).and_modify(|change| change.changed.push(changed));
         }
-        let changes = self.changes.into_values().collect();
+        let changes = self.changes.into_values().inspect(FeedChange::assert_has_entry).collect();
         FeedBatch { start: self.start, changes, next: self.position }
     }
 

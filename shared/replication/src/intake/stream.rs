@@ -80,7 +80,7 @@ impl Stream {
     /// Appends a change. The caller must rule out gaps.
     pub(super) fn push(&mut self, sender: RegionId, sealed: SealedChange) {
         let position = self.accepted().after(&sealed.bytes);
-        debug_assert_eq!(position.seq, sealed.change.dot.seq, "a stream has no gaps");
+        assert_eq!(position.seq, sealed.change.dot.seq, "a stream has no gaps");
         let bytes = weight(&sealed);
         self.held_bytes += bytes;
         let causes = predecessors(&sealed.change);
@@ -101,6 +101,7 @@ impl Stream {
         let mut bytes = 0;
         ready.reserve(count);
         for held in self.held.drain(..count) {
+            assert_eq!(held.position.seq, self.delivered.seq + 1, "delivery skips no change");
             bytes += held.bytes;
             let step = HashStep { before: self.delivered.hash, after: held.position.hash };
             self.delivered = held.position;
@@ -130,10 +131,18 @@ impl Stream {
         Some((sender, sealed))
     }
 
+    /// `delivered_seq` is the stream's entry in the intake's vector.
+    pub(super) fn check_invariants(&self, delivered_seq: u64) {
+        assert_eq!(self.delivered.seq, delivered_seq, "the intake's vector matches its streams");
+        let bytes: usize = self.held.iter().map(|held| held.bytes).sum();
+        assert_eq!(self.held_bytes, bytes, "a stream counts the bytes that it holds back");
+    }
+
     /// Accounts for removed changes. Streams are never forgotten, so an empty one must not keep a backlog's memory.
     fn deduct(&mut self, bytes: usize) {
         self.held_bytes -= bytes;
         if self.held.is_empty() {
+            assert_eq!(self.held_bytes, 0, "an empty stream counts no bytes");
             self.held.shrink_to_fit();
         }
     }
@@ -151,5 +160,11 @@ mod tests {
         (1..=100).for_each(|seq| stream.push(region("b"), change("b", seq, &[])));
         assert_eq!(stream.deliver(100, &mut Vec::new()), 100);
         assert_eq!([stream.held_bytes(), stream.held.capacity()], [0, 0]);
+    }
+
+    #[test]
+    #[should_panic(expected = "a stream has no gaps")]
+    fn a_gap_that_the_caller_has_missed_is_a_panic() {
+        Stream::default().push(region("b"), change("b", 2, &[]));
     }
 }

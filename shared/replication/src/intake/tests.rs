@@ -82,7 +82,17 @@ fn apply_all(changes: &[Vec<DeliveredChange>; 2]) -> Output {
 }
 
 fn handle(intake: &mut Intake, input: Input) -> Vec<Output> {
-    intake.handle(10, input)
+    let outputs = intake.handle(10, input);
+    intake.check_invariants();
+    outputs
+}
+
+#[test]
+#[should_panic(expected = "a change is held back only for a missing dependency")]
+fn a_change_that_is_held_back_without_cause_is_a_panic() {
+    let mut c = intake("c");
+    c.streams.entry(replica("b")).or_default().push(region("b"), change("b", 1, &[]));
+    c.check_invariants();
 }
 
 #[test]
@@ -336,4 +346,16 @@ fn starting_a_transfer_pauses_the_log_until_adoption() {
     let streams = [(replica("a"), at("a", 3))].into_iter().collect();
     assert_eq!(handle(&mut intake, Input::Adopted { streams }), [request("a", "a", 3, 4)]);
     assert_eq!(handle(&mut intake, received("a", &changes[3..])), [apply("a", &changes[3..])]);
+}
+
+#[test]
+fn a_batch_whose_sequences_overflow_is_refused() {
+    let mut last = change("b", 1, &[]);
+    last.change.dot.seq = u64::MAX;
+    let origin = replica("b");
+    let batch = Batch { origin, hash_before: RunningHash::default(), changes: vec![last] };
+    assert_eq!(
+        handle(&mut intake("c"), Input::Received { peer: region("b"), batch }),
+        [Output::Refuse { peer: region("b"), reason: BatchRefusal::Malformed { origin } }]
+    );
 }

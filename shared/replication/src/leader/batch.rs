@@ -230,6 +230,7 @@ impl Leader {
         let place = batch.next_place();
         let first = batch.decided;
         batch.decided += entries.len();
+        assert!(batch.decided <= batch.slice_end, "a sub-batch lies within its slice");
         if entries.iter().all(|entry| entry.prepared().is_none()) {
             let bytes: usize = entries.iter().map(PreparedEntry::bytes).sum();
             let items: PerItem<_> =

@@ -290,11 +290,16 @@ impl Leader {
     }
 
     /// Does [`Self::apply`] with the current result of [`Preparer::remote`].
+    ///
+    /// # Panics
+    /// Panics if the change does not continue its stream.
     pub fn finish_remote(&mut self, change: &Change, joined: JoinedChange) -> AppliedChange {
         // The other checks of `apply` hold for good, because the applied vector only grows.
-        if self.applied().contains(&change.dot) {
+        let last = self.applied().get(&change.dot.replica);
+        if change.dot.seq <= last {
             return AppliedChange::default();
         }
+        assert_eq!(change.dot.seq, last + 1, "a stream is applied without gaps");
         self.applier.learn(change);
         self.depend_on(change.dot);
         joined.applied

@@ -46,6 +46,7 @@ impl Leader {
             room -= response.value_bytes();
             responses.push(response);
         }
+        assert!(rendered.peek().is_none(), "each prepared response belongs to an item");
         // A region may keep a key longer than asked. It does so for a settlement, whose response is no list.
         let may_shorten = decided.items.iter().all(|item| item.settled.is_none());
         let life_s = identity.life_s.filter(|_| may_shorten);

@@ -109,6 +109,7 @@ impl Leader {
             return Err(WriteRefusal::MembersChanged);
         }
         let items = core::mem::take(&mut command.items);
+        assert_eq!(items.len(), states.len(), "each item of a command comes with its state");
         let removes_leaves = |(item, state): (&ItemCommand, Option<&ItemState>)| {
             state.is_some_and(|state| item.operation.removes_leaves_of(state))
         };
@@ -212,6 +213,8 @@ impl Leader {
             written.stamp = marked_by_term(written.stamp, written.stamp.epoch().claim);
             self.applier.observe(written.stamp);
         }
+        // A wrong clock may have given an item the last of all stamps, whose successor is the same.
+        assert!(written.stamp >= floor.next(), "a change is stamped later than its items");
         let (mut deltas, mut items) =
             (Vec::with_capacity(entries.len()), PerItem::with_capacity(entries.len()));
         let mut tentative = committed.map(Tentative::new);

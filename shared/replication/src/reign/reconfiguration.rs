@@ -121,7 +121,18 @@ impl TableDefinition {
                 table.reign.holder.as_mut().ok_or(WriteRefusal::NoHome)?.redundancy = redundancy;
             }
         }
+        table.assert_follows(self);
         Ok(table)
+    }
+
+    fn assert_follows(&self, before: &Self) {
+        assert!(self.reign.epoch >= before.reign.epoch, "a table's epoch never falls");
+        let home = self.shape.strategy.home();
+        if home != before.shape.strategy.home() {
+            let next_epoch = before.reign.epoch.saturating_add(1);
+            assert_eq!(self.reign.epoch, next_epoch, "a new epoch fences the former home");
+            assert!(home.is_none() || self.reign.takeover.is_some(), "a new home takes over first");
+        }
     }
 
     fn set_strategy(

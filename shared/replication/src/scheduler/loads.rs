@@ -82,6 +82,10 @@ impl Loads {
         self.of_rows == Some(id)
     }
 
+    pub(super) fn is_running(&self, id: LoadId) -> bool {
+        self.reads_rows(id) || self.of_items.contains_key(&id)
+    }
+
     pub(super) fn retry_cache_queue(&mut self) {
         self.tried_for_cache = None;
         self.is_unpinning = false;
@@ -146,7 +150,11 @@ impl<M> Scheduler<M> {
     }
 
     /// Ends a load, whether it has succeeded or not.
+    ///
+    /// # Panics
+    /// Panics unless it is running.
     pub fn end_load(&mut self, id: LoadId) -> EndedLoad<M> {
+        assert!(self.loads.is_running(id), "a load ends once");
         if self.loads.of_items.remove(&id).is_some() {
             self.note_progress();
         } else {

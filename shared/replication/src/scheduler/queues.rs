@@ -67,7 +67,9 @@ impl<M> Queues<M> {
         self.client_count += usize::from(held.ticket.is_from_client());
         let new = || Queue { messages: BTreeMap::new(), now: Work::NONE };
         let queue = self.by_wait.entry(wait).or_insert_with(new);
-        queue.messages.insert((queue.now + held.ticket.work, held.ticket.arrival), held);
+        let place = (queue.now + held.ticket.work, held.ticket.arrival);
+        let displaced = queue.messages.insert(place, held);
+        assert!(displaced.is_none(), "each waiting message has a ticket of its own");
     }
 
     pub(super) fn pop(&mut self, wait: Wait) -> Option<Held<M>> {
@@ -76,6 +78,13 @@ impl<M> Queues<M> {
 
     pub(super) fn pop_client(&mut self, wait: Wait) -> Option<Held<M>> {
         self.pop_if(wait, Ticket::is_from_client)
+    }
+
+    pub(super) fn check_invariants(&self) {
+        assert!(self.lengths().all(|(_, count)| count > 0), "no empty queue is kept");
+        let messages = self.by_wait.values().flat_map(|queue| queue.messages.values());
+        let clients = messages.filter(|held| held.ticket.is_from_client()).count();
+        assert_eq!(self.client_count, clients, "the queues count the clients that wait in them");
     }
 
     /// Removes the first message whose ticket is accepted.

@@ -94,6 +94,7 @@ impl Driver {
                 other => self.trace.push(format!("{other:?}")),
             }
         }
+        self.scheduler.check_invariants();
     }
 
     fn needs(&self, held: &Held<Write>) -> Needs {

@@ -73,6 +73,10 @@ struct Preparing {
 }
 
 impl Turns {
+    pub(super) fn is_preparing(&self) -> bool {
+        self.preparing.is_some()
+    }
+
     pub(super) fn is_running(&self) -> bool {
         self.phase == Phase::Running
     }
@@ -88,7 +92,7 @@ impl<M> Scheduler<M> {
         pressure: &Pressure,
     ) -> Pace {
         ticket.is_prepared = false;
-        let is_preparing = self.turns.preparing.is_some();
+        let is_preparing = self.turns.is_preparing();
         let is_long =
             work > self.limits.turns.turn && ticket.preparations < PREPARATIONS_PER_MESSAGE;
         let is_being_prepared = |(table, key)| self.is_being_prepared(table, key);
@@ -123,13 +127,21 @@ impl<M> Scheduler<M> {
     }
 
     /// Learns that a message stages its prepared change, which takes the rest of the turn.
+    ///
+    /// # Panics
+    /// Panics unless the message has waited for [`Wait::Staging`].
     pub fn stage_prepared(&mut self, ticket: &mut Ticket) {
+        assert!(ticket.is_prepared, "a preparation is staged once, after its wait for a turn");
         ticket.is_prepared = false;
         self.turns.spent += self.limits.turns.slice;
     }
 
     /// Begins the turn that was [posted](Output::PostTurn).
+    ///
+    /// # Panics
+    /// Panics if none was.
     pub fn begin_turn(&mut self) {
+        assert_eq!(self.turns.phase, Phase::Posted, "only a posted turn begins");
         self.turns.phase = Phase::Running;
         self.turns.spent = Work::NONE;
     }

@@ -374,6 +374,7 @@ impl TransferCoordinator {
                     }
                 }
                 Output::Merge { content, span } => {
+                    assert!(self.is_suspended, "a region that serves merges no part");
                     self.is_merging = true;
                     out.push(TransferAction::Merge {
                         content,
@@ -381,6 +382,7 @@ impl TransferCoordinator {
                     });
                 }
                 Output::Adopt(head) => {
+                    assert!(self.is_suspended, "a region that serves adopts no stream");
                     self.is_merging = true;
                     out.push(TransferAction::Adopt(head));
                 }

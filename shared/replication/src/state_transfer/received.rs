@@ -36,6 +36,10 @@ impl PartContent {
 }
 
 impl ReceivedParts {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(super) fn has_room(&self) -> bool {
         let parts: usize = self.0.iter().map(|part| part.parts).sum();
         let bytes: usize = self.0.iter().map(|part| part.bytes).sum();

@@ -14,7 +14,7 @@ use super::batches::BatchRequest;
 use super::gathering::Gathering;
 use super::heartbeats::HeartbeatTimer;
 use crate::host::clock::{monotonic_us, ms};
-use crate::host::watch;
+use crate::host::{is_simulated, watch};
 use crate::peers::connection::{ConnectionError, FrameWriter};
 use crate::peers::pubsub::PeerQueue;
 use crate::peers::quarantine_announcer::QuarantineAnnouncer;
@@ -168,6 +168,9 @@ impl SendHalf<'_> {
                 // Let other tasks on this thread run between two batches.
                 tokio::task::yield_now().await;
             }
+        }
+        if is_simulated() {
+            self.shipper.check_invariants();
         }
         self.outbound.link.traffic().in_flight_bytes = self.shipper.in_flight_bytes() as u64;
         self.is_peer_behind = self.shipper.needs_snapshot();

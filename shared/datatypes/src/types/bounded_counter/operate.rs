@@ -41,16 +41,25 @@ impl Transfer {
             own = own.saturating_add(share);
             amounts.extend([(*ended, -share), (author, share)]);
         }
+        let before_gifts = own;
         for (receiver, amount) in &self.given {
             let amount = own.min(*amount).clamp(0, limit);
             own -= amount;
             amounts.extend([(author, -amount), (*receiver, amount)]);
         }
+        assert!(own >= before_gifts.min(0), "a replica gives no more than its share");
         let mut posted = BTreeMap::new();
+        let mut net = 0;
         for (holder, sum) in sums(amounts.into_iter()) {
+            assert!(
+                sum > 0 || holder == author || self.inherited.contains(&holder),
+                "a replica subtracts only from its own share, or from one that it inherits"
+            );
+            net += sum;
             let Ok(sum) = i64::try_from(sum) else { return BTreeMap::new() };
             posted.insert(holder, sum);
         }
+        assert_eq!(net, 0, "a transfer leaves the value as it is");
         posted
     }
 }

@@ -74,6 +74,7 @@ fn a_prepared_change_equals_a_decided_one_here_and_in_a_peer() {
                 *finished.items[0].state
             );
             assert_eq!(peer.applied(), plain.applied());
+            peer.check_invariants();
             states = [Some(Arc::clone(&finished.items[0].state))];
         }
     }

@@ -106,3 +106,11 @@ fn a_message_that_has_got_room_does_not_lose_it_in_a_wait_for_rows() {
     driver.items.push(("k", Item::InDatabase));
     assert_eq!(driver.store_layer(Backlog::None), "a AtOnce");
 }
+
+#[test]
+#[should_panic(expected = "a message waits only for a running load")]
+fn a_wait_that_no_load_would_end_is_a_panic() {
+    let mut driver = Driver::new(&[]);
+    driver.scheduler.hold(Ticket::new(Sender::Writer), write("a", "k"), Wait::OwnLoad(LoadId(1)));
+    driver.poll();
+}
