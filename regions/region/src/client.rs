@@ -301,7 +301,7 @@ impl<'a> Client<'a> {
         self.catch_up_as(None, table, version, guarantees).await
     }
 
-    /// Does the same for a write that may have an `identity`, which matters if the request is forwarded.
+    /// Waits like `catch_up`, for a write that may have an `identity`. That matters if the request is forwarded.
     pub async fn catch_up_as(
         &mut self,
         identity: Option<RequestIdentity>,

@@ -23,7 +23,7 @@ use crate::network::RegionIndex;
 /// The script that reads its first key by the command in `ARGV`, deletes it, and pushes what it has read to its second.
 pub(crate) const DISCARD: &str = "discard";
 
-/// The same script, with too many steps for the leader.
+/// A script that acts like `DISCARD`, but takes too many steps to run in the leader.
 pub(crate) const LONG_DISCARD: &str = "long-discard";
 
 /// The Redis server of one process. It has one worker.

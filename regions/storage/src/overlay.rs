@@ -116,7 +116,7 @@ pub struct Overlay {
     has_unchecked_cuts: bool,
     /// The memory of the largest state that was staged under `catalog`.
     largest_item_bytes: usize,
-    /// True if such a state has asked for an early collection.
+    /// True if a state that was staged under `catalog` has asked for an early collection.
     needs_collection: bool,
     /// The number of writes that the open group voids.
     staged_void: u64,

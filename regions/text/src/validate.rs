@@ -62,7 +62,7 @@ pub enum InvalidUpdate {
 /// The checks that a block's content must pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ContentRules {
-    /// Only those that find its end. The content is checked at another time, or discarded.
+    /// Only the checks that find the content's end apply. The content is checked at another time, or discarded.
     Extent,
     /// All, as for content that is stored.
     Stored,

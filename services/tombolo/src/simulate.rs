@@ -33,7 +33,7 @@ const HISTORY_LINES: usize = 60;
 /// A swarm of at least this many worlds must cover every fault and path. It includes the scenarios.
 const COMPLETE_FROM: u64 = 1_000;
 
-/// A run of at least this many worlds must cover those of the strategies. It includes their scenarios.
+/// A run of at least this many worlds must cover the strategies' faults and paths. It includes their scenarios.
 const STRATEGIES_COMPLETE_FROM: u64 = 100;
 
 /// A planted bug must be found within this many worlds.

@@ -76,8 +76,8 @@ pub struct ItemLimits {
     pub value_bytes_max: usize,
     /// The largest item that grows by small writes. Each element or field counts its path and value plus 24 bytes.
     pub item_bytes_max: usize,
-    /// The largest change to such an item. A change lists every element that it removes, and a set must stay
-    /// deletable and replaceable after concurrent adds have oversized it.
+    /// The largest change to an item that grows by small writes. A change lists every element that it removes, and a
+    /// set must stay deletable and replaceable after concurrent adds have oversized it.
     pub change_bytes_max: usize,
     /// The room that earlier items have left in the change. A delta that passes it is not built to its end.
     pub room_bytes: usize,

@@ -39,7 +39,7 @@ pub enum OneEntry {
     /// Each text, and each change of any other item.
     #[default]
     PerText,
-    /// Each item.
+    /// Each item gets one entry, however many changes it has.
     PerItem,
 }
 
@@ -69,7 +69,7 @@ pub struct FeedQuery {
 pub struct FeedPage {
     /// The entries of whole changes, in causal order.
     pub entries: Vec<FeedEntry>,
-    /// The position after them, and after the changes that the query leaves out.
+    /// The position after `entries`, and after the changes that the query leaves out.
     pub next: VersionVector,
     /// The changes that were [taken out](take_back) of the consumer's position. Each position of the page needs these
     /// tags, or else the consumer would not learn of their loss.
@@ -127,7 +127,7 @@ pub struct Changed {
 pub struct FeedChange {
     /// The change.
     pub written: WriteId,
-    /// The position before it.
+    /// The feed's position before this change.
     pub before: VersionVector,
     /// The subjects of its entries. There is at least one.
     pub changed: Vec<Changed>,
@@ -138,11 +138,11 @@ pub struct FeedChange {
 /// The changes between two positions that pass a filter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FeedBatch {
-    /// The position before them.
+    /// The feed's position before `changes`.
     pub start: VersionVector,
     /// The changes, in causal order.
     pub changes: Vec<FeedChange>,
-    /// The position after them.
+    /// The feed's position after `changes`.
     pub next: VersionVector,
 }
 

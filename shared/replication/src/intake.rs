@@ -50,7 +50,7 @@ pub struct Limits {
 pub struct Batch {
     /// The stream.
     pub origin: ReplicaId,
-    /// The running hash just before the first of them.
+    /// The stream's running hash just before the batch's first change.
     pub hash_before: RunningHash,
     /// The changes, their sequences consecutive.
     pub changes: Vec<SealedChange>,

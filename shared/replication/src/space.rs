@@ -74,10 +74,10 @@ pub struct SpaceRecord {
 /// The way in which a region outside a space treats requests for it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Outside {
-    /// It passes them to the nearest member.
+    /// The region passes the requests to the nearest member.
     #[default]
     Relay,
-    /// It names the members, so no data passes through it.
+    /// The region refuses the requests and names the members, so no data passes through it.
     Refuse,
 }
 
@@ -105,7 +105,7 @@ pub enum CopyState {
     Leaving,
     /// It must erase its copy.
     Erasing,
-    /// It has confirmed that.
+    /// The region has confirmed that it has erased its copy.
     Erased,
     /// Its region has left the cluster without confirming an erasure.
     Lost,
@@ -213,7 +213,7 @@ impl Space {
 }
 
 impl Outside {
-    /// Both ways.
+    /// All ways to treat a request outside its space.
     pub const ALL: [Self; 2] = [Self::Relay, Self::Refuse];
 
     /// Returns its name in the API.

@@ -68,21 +68,21 @@ impl Tentative {
 pub struct CommitPoint {
     /// The epoch of the reign.
     pub epoch: u32,
-    /// The last sequence of the home that they hold.
+    /// The last sequence of the home that enough followers hold.
     pub seq: u64,
 }
 
 /// The present status of a write that was made tentatively.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
-    /// It stays for good.
+    /// The write stays for good.
     Committed,
-    /// A failover may still void it.
+    /// A failover may still void the write.
     Tentative,
-    /// It has no effect.
+    /// The write has no effect.
     Void,
-    /// Its epoch's cut is forgotten. Only an old copy of a directory still holds it as tentative. The copy
-    /// discards it, and the state transfer that it needs anyway brings it back if it was committed.
+    /// The cut of the write's epoch is forgotten. Only an old copy of a directory still holds the write as tentative.
+    /// The copy discards it, and the state transfer that the copy needs anyway brings it back if it was committed.
     Forgotten,
 }
 

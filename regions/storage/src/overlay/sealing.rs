@@ -41,7 +41,7 @@ pub(super) struct PendingLayer {
     pub(super) commit: u64,
     /// The combined context of the states joined by then.
     pub(super) joined: VersionVector,
-    /// The writes committed by then.
+    /// The writes that were committed as of the layer's last group.
     pub(super) committed: CommittedWrites,
     /// The checkpoint after this layer. Set once its last group is durable, then taken for the materializer.
     pub(super) after: Option<StateCheckpoint>,
@@ -126,7 +126,7 @@ impl Overlay {
         self.seal_early(has_pins)
     }
 
-    /// Does the same if a start would replay at least `bytes` of the journal for the active layer.
+    /// Seals the active layer if a start would replay at least `bytes` of the journal for it.
     pub fn seal_for_replay(&mut self, bytes: usize) -> Option<SealedLayer> {
         self.seal_early(self.active_journaled_bytes >= bytes)
     }

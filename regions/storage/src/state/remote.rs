@@ -42,7 +42,7 @@ enum KeySection {
     Deadlines = b'd',
     /// The prefixes of dropped tables, dropped indexes and pages without a head, whose keys the slices remove.
     Garbage = b'g',
-    /// Its rows name their replicas themselves.
+    /// The rows of items. Each row names its replicas itself.
     Items = b'i',
     Ledger = b'l',
     Meta = b'm',

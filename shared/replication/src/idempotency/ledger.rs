@@ -109,7 +109,7 @@ impl Sum for LedgerUse {
 pub struct LedgerLookup {
     /// The records under the [keys of the request](RequestIdentity::keys).
     pub records: Vec<Arc<LedgerRecord>>,
-    /// The number of those that are on disk only. They come first.
+    /// The number of `records` that are on disk only. They come first.
     pub stored: usize,
     /// The bounds of the ledger.
     pub limits: LedgerLimits,

@@ -33,7 +33,7 @@ pub enum BatchRefusal {
     /// The batch holds changes of this very replica that it has not written.
     #[error("received change {seq} of this region's own replica {origin}, which never wrote it")]
     OwnFuture {
-        /// This replica.
+        /// This region's own replica, which the batch names as its origin.
         origin: ReplicaId,
         /// The sequence.
         seq: u64,

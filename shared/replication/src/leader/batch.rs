@@ -47,7 +47,7 @@ pub struct BatchEntries {
 #[derive(Debug, Default)]
 pub(super) struct Unrecorded {
     pub(super) responses: Vec<RecordedResponse>,
-    /// The size that they add to a change.
+    /// The size that `responses` add to a change.
     pub(super) bytes: usize,
 }
 

@@ -23,7 +23,7 @@ use crate::{Body, Change, ItemDelta, TableDefinition, conflicts};
 /// The size that one of several items adds to a change beside its key and delta, its recorded version included.
 pub(super) const ITEM_BYTES: usize = 256;
 
-/// The same for a key of Redis commands, which record no versions.
+/// The size that a key of Redis commands adds to a change beside its name and delta. Redis commands record no versions.
 pub(super) const DRAFTED_ITEM_BYTES: usize = 64;
 
 /// A `RENAME` adds the deletion of its source to the largest copy. The room for the smallest batch holds that in a frame.

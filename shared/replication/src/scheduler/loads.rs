@@ -40,11 +40,11 @@ pub enum Needs {
 /// The large items of one message.
 #[derive(Debug)]
 pub struct LargeItems {
-    /// The stored keys of those that are not in memory.
+    /// The stored keys of the large items that are not in memory.
     pub unloaded: BTreeSet<Vec<u8>>,
-    /// The memory of those that no layer pins.
+    /// The memory of the large items that no layer pins.
     pub unpinned: PinnedBytes,
-    /// True if they are too small for a pin, even together.
+    /// True if the items are too small for a pin, even together.
     pub is_below_pin_size: bool,
 }
 
@@ -62,7 +62,7 @@ pub enum Start {
 pub struct EndedLoad<M> {
     /// The message whose large items it has read.
     pub owner: Option<Held<M>>,
-    /// The others. They must go on before any message that would evict their items.
+    /// The other messages that have waited. They must go on before any message that would evict their items.
     pub sharers: Vec<Held<M>>,
 }
 

@@ -20,7 +20,7 @@ use crate::error::Impairment;
 /// The regions whose changes this region has inherited.
 struct TakeoverAnswers {
     replicas: BTreeSet<ReplicaId>,
-    /// Those of them that have no amnesia.
+    /// The regions of `replicas` that have no amnesia.
     whole: BTreeSet<RegionId>,
     /// The regions that have not answered, and that all the others still await after their starts.
     awaited: BTreeSet<RegionId>,

@@ -14,7 +14,7 @@ use super::{RETRY, Replicas};
 use crate::cluster::catalog_order::CatalogOrder;
 use crate::host::clock::monotonic_ms;
 
-/// The cause that a shortfall names for such a region.
+/// The cause that a shortfall names for a region that may lack writes which it has acknowledged.
 pub(super) const AMNESIA: &str =
     "its data directory is new or outdated, and it has not caught up with every member yet";
 
