@@ -8,9 +8,9 @@ use std::sync::Arc;
 use tombolo_protocol::{
     JoinedItem, JournalFrame, JournalRecord, TokenFile, change_dot, change_stamp, decode_catalog,
     decode_change, decode_committed, decode_exceptions, decode_item_diff, decode_joined_item,
-    decode_ledger_record, decode_position, decode_row, decode_void_write, decode_voter_record,
+    decode_ledger_record, decode_position, decode_row, decode_void_write, decode_voter_state,
     encode_catalog, encode_committed, encode_exceptions, encode_item_diff, encode_joined_item,
-    encode_ledger_record, encode_position, encode_row, encode_void_write, encode_voter_record,
+    encode_ledger_record, encode_position, encode_row, encode_void_write, encode_voter_state,
     row_is_contested,
 };
 use tombolo_simulation::disk::SimulatedDisk;
@@ -39,7 +39,7 @@ pub fn journal(bytes: &[u8]) {
     // A mutated record has lost its checksum, so it gets a new one.
     let content = &bytes[..bytes.len().saturating_sub(size_of::<u32>())];
     for bytes in [bytes, &[content, &crc32c::crc32c(content).to_le_bytes()].concat()] {
-        voter_record(bytes);
+        voter_state(bytes);
         token_file(bytes);
     }
     payload(relative::expand_frame(bytes).as_deref().unwrap_or(bytes));
@@ -69,10 +69,10 @@ fn piece(file: &[u8]) {
     }
 }
 
-fn voter_record(bytes: &[u8]) {
-    match decode_voter_record(bytes) {
+fn voter_state(bytes: &[u8]) {
+    match decode_voter_state(bytes) {
         Ok(record) => {
-            check_round_trip(&record, encode_voter_record, |bytes| decode_voter_record(bytes));
+            check_round_trip(&record, encode_voter_state, |bytes| decode_voter_state(bytes));
         }
         Err(error) => check_error(&error),
     }

@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tombolo_replication::space::placement::Standing;
 use tombolo_settings::Settings;
 use tombolo_storage::database::{ConnectionCounts, DatabaseError};
-use tombolo_storage::{DeciderFile, NodeRecord, Registry};
+use tombolo_storage::{DeciderFile, NodeEntry, Registry};
 
 use crate::boot::process::Process;
 use crate::cluster::roster::KnownNodes;
@@ -46,7 +46,7 @@ pub struct Nodes {
     node: Node,
     settings: Settings,
     process: Process,
-    own: Mutex<NodeRecord>,
+    own: Mutex<NodeEntry>,
     /// The recent reads that a follower could answer.
     reads: AtomicUsize,
     known: watch::Sender<KnownNodes>,
@@ -79,7 +79,7 @@ impl Nodes {
             (None, _) => listener.to_string(),
         };
         let random = clock::random().map_err(StartError::Random)?;
-        let own = NodeRecord {
+        let own = NodeEntry {
             name: settings.storage.node.clone().unwrap_or_else(|| address(settings.listen.api)),
             relay_key: *process.roster.relay_key.get_or_init(|| random),
             pid: std::process::id(),
@@ -89,7 +89,7 @@ impl Nodes {
             replication: address(settings.listen.replication),
             redis: settings.listen.redis.map(address),
             sentinel: settings.listen.sentinel.map(address),
-            ..NodeRecord::default()
+            ..NodeEntry::default()
         };
         let metrics = NodeMetrics::default();
         let known = process.roster.change(&settings, |candidacy| {
@@ -109,8 +109,8 @@ impl Nodes {
     }
 
     /// Returns what this node announces.
-    pub fn own(&self) -> NodeRecord {
-        NodeRecord {
+    pub fn own(&self) -> NodeEntry {
+        NodeEntry {
             id: self.node.id(),
             certificate: self.process.tls.https_fingerprint(),
             ..self.own.lock().clone()
@@ -118,12 +118,12 @@ impl Nodes {
     }
 
     /// Returns the other live nodes, by name.
-    pub fn others(&self) -> Vec<Arc<NodeRecord>> {
+    pub fn others(&self) -> Vec<Arc<NodeEntry>> {
         self.known.borrow().nodes.clone()
     }
 
     /// Returns the other node that holds the lease, if there is one.
-    pub fn holder(&self) -> Option<Arc<NodeRecord>> {
+    pub fn holder(&self) -> Option<Arc<NodeEntry>> {
         self.known.borrow().holder().cloned()
     }
 
@@ -245,7 +245,7 @@ impl Nodes {
         self.process.roster.change(&self.settings, change);
     }
 
-    fn learn(&self, read: Result<(u64, Vec<NodeRecord>), DatabaseError>, outage: Duration) {
+    fn learn(&self, read: Result<(u64, Vec<NodeEntry>), DatabaseError>, outage: Duration) {
         let own = self.own.lock().relay_key;
         self.known.send_if_modified(|known| {
             let next = match read {

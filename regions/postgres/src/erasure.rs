@@ -5,7 +5,7 @@
 use std::thread;
 use std::time::Instant;
 
-use tombolo_storage::database::{Database as _, DatabaseError, LeaseRecord};
+use tombolo_storage::database::{Database as _, DatabaseError, StoredLease};
 
 use crate::Postgres;
 use crate::pool::Lane;
@@ -16,7 +16,7 @@ const LEASE_POLLS: u32 = 10;
 
 impl Postgres {
     /// Returns the lease, unless a node renews it. A killed node has not freed it, so this may wait for its duration.
-    pub fn idle_lease(&self) -> Result<Option<LeaseRecord>, DatabaseError> {
+    pub fn idle_lease(&self) -> Result<Option<StoredLease>, DatabaseError> {
         let first = self.lease()?;
         let began = Instant::now();
         while first.holder != 0 && began.elapsed() < self.lease {
@@ -31,7 +31,7 @@ impl Postgres {
     }
 
     /// Drops the region's tables if the lease is still `idle`, and then the schema.
-    pub fn erase(&self, idle: LeaseRecord) -> Result<(), DatabaseError> {
+    pub fn erase(&self, idle: StoredLease) -> Result<(), DatabaseError> {
         let connection = self.take(Lane::StateWrite)?;
         let schema = &self.schema;
         let holder = idle.holder.cast_signed();

@@ -16,7 +16,7 @@ use crate::schema::{Creation, SqlSchema, Survey};
 
 /// The row's key in [`Area::Nodes`].
 const FOUNDING_KEY: &[u8] = &[0, 1];
-/// The key of the first chunk of the file `identity`, in [`Area::Records`].
+/// The key of the first chunk of the file `identity`, in [`Area::Metadata`].
 const IDENTITY_KEY: &[u8] = b"identity\0\0\0\0\0\0\0\0\0";
 /// The key of the first chunk of the file `restoring`, which `tombolo restore` removes last.
 const RESTORING_KEY: &[u8] = b"restoring\0\0\0\0\0\0\0\0\0";
@@ -118,11 +118,11 @@ impl SqlConnection {
     }
 
     pub(crate) fn is_half_restored(&self) -> Result<bool, DatabaseError> {
-        Ok(self.value(Area::Records, RESTORING_KEY)?.is_some())
+        Ok(self.value(Area::Metadata, RESTORING_KEY)?.is_some())
     }
 
     fn has_identity(&self) -> Result<bool, DatabaseError> {
-        Ok(self.value(Area::Records, IDENTITY_KEY)?.is_some())
+        Ok(self.value(Area::Metadata, IDENTITY_KEY)?.is_some())
     }
 
     fn value(&self, area: Area, key: &[u8]) -> Result<Option<Vec<u8>>, DatabaseError> {

@@ -30,8 +30,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tombolo_settings::Settings;
 use tombolo_storage::database::{
-    Area, ConnectionCounts, Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord,
-    Page, Selection, TransactionIds, WriteSet,
+    Area, ConnectionCounts, Database, DatabaseError, DatabaseReader, Fence, KeyValue, Page,
+    Selection, StoredLease, TransactionIds, WriteSet,
 };
 
 use crate::connection::LOCK_WAIT;
@@ -106,7 +106,7 @@ impl DatabaseReader for Postgres {
     ) -> Result<Page, DatabaseError> {
         let lane = match area {
             Area::Nodes => Lane::Lease,
-            Area::Journal | Area::Records => Lane::Read,
+            Area::Journal | Area::Metadata => Lane::Read,
             Area::State => Lane::StateRead,
         };
         let connection = self.take(lane)?;
@@ -115,12 +115,12 @@ impl DatabaseReader for Postgres {
 }
 
 impl Database for Postgres {
-    fn lease(&self) -> Result<LeaseRecord, DatabaseError> {
+    fn lease(&self) -> Result<StoredLease, DatabaseError> {
         let connection = self.take(Lane::Lease)?;
         connection.outwait_locks(LOCK_WAIT, || connection.lease())
     }
 
-    fn transfer(&self, expected: LeaseRecord, holder: u64) -> Result<(), DatabaseError> {
+    fn transfer(&self, expected: StoredLease, holder: u64) -> Result<(), DatabaseError> {
         if holder != 0 {
             self.pool.resize();
             self.pool.check_enough_for_holder()?;
@@ -143,7 +143,7 @@ impl Database for Postgres {
     ) -> Result<(), DatabaseError> {
         let lane = match area {
             Area::Nodes => Lane::Lease,
-            Area::Journal | Area::Records => Lane::Write,
+            Area::Journal | Area::Metadata => Lane::Write,
             Area::State => Lane::StateWrite,
         };
         if lane == Lane::Lease {

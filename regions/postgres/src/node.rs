@@ -17,8 +17,8 @@ use parking_lot::Mutex;
 use tombolo_settings::Settings;
 use tombolo_storage::database::DatabaseError::{self, Fenced, Refused, Unavailable};
 use tombolo_storage::database::{
-    Area, ConnectionCounts, Database, DatabaseReader, Fence, KeyValue, LeaseRecord, Page,
-    Selection, TransactionIds, WriteSet,
+    Area, ConnectionCounts, Database, DatabaseReader, Fence, KeyValue, Page, Selection,
+    StoredLease, TransactionIds, WriteSet,
 };
 use tombolo_storage::disk::{CopyOnWriteDisk, Disk};
 use tombolo_storage::{KnownRegion, StorageError, with_causes};
@@ -222,7 +222,7 @@ impl DatabaseReader for NodeDatabase {
 }
 
 impl Database for NodeDatabase {
-    fn lease(&self) -> Result<LeaseRecord, DatabaseError> {
+    fn lease(&self) -> Result<StoredLease, DatabaseError> {
         let seen = self.revision.load(Ordering::SeqCst);
         let lease = self.call(|| self.postgres.lease())?;
         if lease.revision < seen {
@@ -232,7 +232,7 @@ impl Database for NodeDatabase {
         Ok(lease)
     }
 
-    fn transfer(&self, expected: LeaseRecord, holder: u64) -> Result<(), DatabaseError> {
+    fn transfer(&self, expected: StoredLease, holder: u64) -> Result<(), DatabaseError> {
         if holder != 0 {
             self.examine()?;
         }

@@ -3,18 +3,18 @@
 //! So a read is one statement. Its result has a row for each entry, and one more with only the revision.
 
 use tokio_postgres::Row;
-use tombolo_storage::database::{Area, DatabaseError, LeaseRecord, Page, Selection};
+use tombolo_storage::database::{Area, DatabaseError, Page, Selection, StoredLease};
 
 use crate::connection::{SqlConnection, column};
 use crate::failure;
 use crate::schema::table;
 
 impl SqlConnection {
-    pub(crate) fn lease(&self) -> Result<LeaseRecord, DatabaseError> {
+    pub(crate) fn lease(&self) -> Result<StoredLease, DatabaseError> {
         let sql =
             format!("SELECT holder, revision FROM {}.spaces WHERE space = 'nodes'", self.schema);
         let row = self.query_row(&sql)?;
-        Ok(LeaseRecord { holder: unsigned(&row, 0)?, revision: unsigned(&row, 1)? })
+        Ok(StoredLease { holder: unsigned(&row, 0)?, revision: unsigned(&row, 1)? })
     }
 
     /// Reads one page. The server visits all selected rows, but fetches large values only up to `bytes_max`.

@@ -32,7 +32,7 @@ pub(crate) fn table(area: Area) -> &'static str {
     match area {
         Area::Nodes => "nodes",
         Area::Journal => "journal",
-        Area::Records => "records",
+        Area::Metadata => "records",
         Area::State => "state",
     }
 }

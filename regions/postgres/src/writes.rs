@@ -7,7 +7,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use tombolo_storage::database::{Area, DatabaseError, Fence, KeyValue, LeaseRecord, WriteSet};
+use tombolo_storage::database::{Area, DatabaseError, Fence, KeyValue, StoredLease, WriteSet};
 
 use crate::connection::{LOCK_WAIT, SqlConnection, column};
 use crate::pool::Pooled;
@@ -44,7 +44,7 @@ fn first_chunk(entries: &[KeyValue]) -> Chunk<'_> {
 }
 
 impl SqlConnection {
-    pub(crate) fn transfer(&self, expected: LeaseRecord, holder: u64) -> Result<(), DatabaseError> {
+    pub(crate) fn transfer(&self, expected: StoredLease, holder: u64) -> Result<(), DatabaseError> {
         let schema = &self.schema;
         let old = expected.holder.cast_signed();
         let revision = expected.revision.cast_signed();

@@ -31,7 +31,7 @@ const REPLIES_BYTES: usize = 1 << 20;
 
 /// The outcome of an attempt.
 #[derive(Debug)]
-pub(crate) enum Attempt {
+pub(crate) enum AttemptOutcome {
     /// The first units, at least one, have their replies. A reply may be an error.
     Done(UnitEffects),
     /// The first unit exceeds the allowance, or must wait for memory. Nothing is written.
@@ -62,7 +62,7 @@ impl UnitEffects {
     }
 }
 
-impl From<Result<UnitEffects, Abort>> for Attempt {
+impl From<Result<UnitEffects, Abort>> for AttemptOutcome {
     fn from(result: Result<UnitEffects, Abort>) -> Self {
         match result {
             Ok(effects) => Self::Done(effects),
@@ -157,21 +157,21 @@ impl PipelineJob {
 pub(crate) fn together_or_singly(
     units: &[&Unit],
     mut attempt: impl FnMut(&[&Unit], &UnitEffects) -> Result<UnitEffects, Abort>,
-) -> Attempt {
+) -> AttemptOutcome {
     let mut all = UnitEffects::default();
     if units.len() == 1 {
         return attempt(units, &all).into();
     }
     let began = Instant::now();
     if let Ok(effects) = attempt(units, &all) {
-        return Attempt::Done(effects);
+        return AttemptOutcome::Done(effects);
     }
     // The caller retries the remaining units together, which may fail again. Single attempts therefore run for at least
     // as long as the failed attempt took, so that the wasted time stays a bounded share.
     let time = 2 * began.elapsed() + Allowance::SHORT.scripts.time;
     let mut reply_bytes = 0;
     for unit in units {
-        let Attempt::Done(effects) = attempt(&[unit], &all).into() else { break };
+        let AttemptOutcome::Done(effects) = attempt(&[unit], &all).into() else { break };
         // An earlier unit may have made room, which counts only once it is committed.
         if effects.replies.iter().any(is_table_full) && !all.replies.iter().all(is_table_full) {
             break;
@@ -189,5 +189,5 @@ pub(crate) fn together_or_singly(
             break;
         }
     }
-    if all.replies.is_empty() { Attempt::TooLong } else { Attempt::Done(all) }
+    if all.replies.is_empty() { AttemptOutcome::TooLong } else { AttemptOutcome::Done(all) }
 }

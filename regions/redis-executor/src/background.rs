@@ -15,7 +15,7 @@ use tombolo_replication::Key;
 use tombolo_resp::Reply;
 
 use crate::allowance::{Allowance, ScriptLimits};
-use crate::attempt::{Attempt, UnitEffects};
+use crate::attempt::{AttemptOutcome, UnitEffects};
 use crate::error::with_remedy;
 use crate::executor::PipelineJob;
 use crate::key_locks::KeyLocks;
@@ -102,7 +102,7 @@ impl PipelineJob {
             // follows the writes from before the lock, so the next view has them.
             if was_overtaken || has_script {
                 let procedure = || RedisProcedure::execute(self, allowance).with_keys(&opened_keys);
-                if let Attempt::Done(effects) = self.submit(context, &procedure).await? {
+                if let AttemptOutcome::Done(effects) = self.submit(context, &procedure).await? {
                     return Ok(effects);
                 }
             }
@@ -126,7 +126,7 @@ impl PipelineJob {
             }
 
             let procedure = || RedisProcedure::commit(self, &drafted);
-            if let Attempt::Done(effects) = self.submit(context, &procedure).await? {
+            if let AttemptOutcome::Done(effects) = self.submit(context, &procedure).await? {
                 return Ok(effects);
             }
             opened_keys = drafted.reads.keys();

@@ -16,7 +16,7 @@ use tombolo_replication::Strategy;
 use tombolo_replication::access::Principal;
 use tombolo_replication::request::Failure;
 
-use crate::attempt::{Attempt, UnitEffects};
+use crate::attempt::{AttemptOutcome, UnitEffects};
 use crate::events::PipelineAuthor;
 use crate::executor::PipelineJob;
 use crate::pipeline::Pipeline;
@@ -208,12 +208,12 @@ impl CombinationOwner {
         let result = job.submit(context, &procedure).await;
         let joiners = self.remove();
         match result {
-            Ok(Attempt::Done(mut effects)) => {
+            Ok(AttemptOutcome::Done(mut effects)) => {
                 let seq = context.session.written().get(&job.executor.region.replica());
                 hand_out(job, &mut effects, seq, joiners);
                 Ok(Combined::Done(effects))
             }
-            Ok(Attempt::TooLong | Attempt::Overtaken) => {
+            Ok(AttemptOutcome::TooLong | AttemptOutcome::Overtaken) => {
                 for joiner in joiners {
                     joiner.answer(JoinerOutcome::NotReached);
                 }

@@ -1,5 +1,5 @@
 //! Only the attempt knows that a change came from `LPUSH`, and only the leader knows its place among the writes of
-//! other regions. So the commands' events travel as a note on their change. If each connection sent its own events,
+//! other regions. So the commands' events travel as an annotation on their change. If each connection sent its own events,
 //! those of two connections could swap.
 
 use core::fmt::Debug;

@@ -18,7 +18,7 @@ use tombolo_replication::idempotency::{LatestSendings, Sending};
 use tombolo_resp::Reply;
 
 use crate::allowance::{Allowance, ScriptLimits};
-use crate::attempt::{Attempt, UnitEffects, together_or_singly};
+use crate::attempt::{AttemptOutcome, UnitEffects, together_or_singly};
 use crate::background::BackgroundTurns;
 use crate::channel::Subscribers;
 use crate::combining::{Combined, Combiner};
@@ -207,7 +207,7 @@ impl PipelineJob {
         let small = self.pipeline.is_small().then_some(Allowance::SMALL);
         for allowance in small.into_iter().chain([Allowance::SHORT]) {
             let procedure = || RedisProcedure::execute(self, allowance);
-            if let Attempt::Done(effects) = self.submit(context, &procedure).await? {
+            if let AttemptOutcome::Done(effects) = self.submit(context, &procedure).await? {
                 return Ok(effects);
             }
         }
@@ -221,14 +221,14 @@ impl PipelineJob {
         &self,
         context: &mut ClientContext,
         procedure: &dyn Fn() -> RedisProcedure,
-    ) -> Result<Attempt, RequestError> {
+    ) -> Result<AttemptOutcome, RequestError> {
         let mut client = self.executor.region.client(context);
         match self.route(async |commands| client.run(commands, procedure).await).await {
             Ok(Executed::Here(attempt)) => Ok(attempt),
-            Ok(Executed::Elsewhere(answer)) => Ok(Attempt::Done(self.read_answer(&answer))),
+            Ok(Executed::Elsewhere(answer)) => Ok(AttemptOutcome::Done(self.read_answer(&answer))),
             // Only a lone unit needs all its keys at once, so the following units can still run.
             Err(RequestError::Submit(error @ SubmitError::ItemsTooLarge(_))) => {
-                Ok(Attempt::Done(UnitEffects::reply(error_reply(error))))
+                Ok(AttemptOutcome::Done(UnitEffects::reply(error_reply(error))))
             }
             Err(error) => Err(error),
         }
@@ -269,7 +269,7 @@ impl PipelineJob {
                 self.attempt(RowSource::Worker(&view), now_ms, units, Allowance::SHORT)
             })
         });
-        if let Attempt::Done(effects) = attempt {
+        if let AttemptOutcome::Done(effects) = attempt {
             return Ok(effects);
         }
         Box::pin(self.read_long(view, now_ms)).await

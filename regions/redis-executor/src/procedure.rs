@@ -1,19 +1,19 @@
 //! This is the part of a write that runs on the leader's thread.
 //!
 //! For a `SET`, it attempts the command on the leader's table, and writes the drafted key there. The leader returns
-//! the [`Attempt`] once that change is durable.
+//! the [`AttemptOutcome`] once that change is durable.
 
 use tombolo_datatypes::{Operation, OperationError, Work};
 use tombolo_keyspace::Abort;
 use tombolo_region::{
-    ChangeNote, LeaderTable, Needed, Prefetched, Procedure, ProcedureWrite, RequestError,
+    ChangeAnnotation, LeaderTable, Needed, Prefetched, Procedure, ProcedureWrite, RequestError,
     SubmitError,
 };
 use tombolo_replication::Key;
 use tombolo_replication::leader::{TurnLimits, WriteRefusal};
 
 use crate::allowance::Allowance;
-use crate::attempt::{Attempt, UnitEffects, together_or_singly};
+use crate::attempt::{AttemptOutcome, UnitEffects, together_or_singly};
 use crate::background::Drafted;
 use crate::combining::Combination;
 use crate::error::{error_reply, with_remedy};
@@ -69,7 +69,7 @@ impl RedisProcedure {
 }
 
 impl Procedure for RedisProcedure {
-    type Output = Attempt;
+    type Output = AttemptOutcome;
 
     fn keys(&self) -> &[Key] {
         &self.keys
@@ -118,7 +118,7 @@ impl Procedure for RedisProcedure {
         }
     }
 
-    fn run(self, table: &mut LeaderTable<'_>) -> Attempt {
+    fn run(self, table: &mut LeaderTable<'_>) -> AttemptOutcome {
         match self.work {
             LeaderWork::Execute { job, allowance } => job.pipeline.with_units(|units| {
                 let units = fitting(units, job.pipeline.work(), allowance);
@@ -132,14 +132,14 @@ impl Procedure for RedisProcedure {
                 execute(table, &self.keys, &job, units, Allowance::COMBINED)
             }
             LeaderWork::Commit { job, drafted } => match drafted.reads.is_outdated(table) {
-                Ok(true) => Attempt::Overtaken,
+                Ok(true) => AttemptOutcome::Overtaken,
                 Ok(false) => {
                     let units = [job.pipeline.first_unit()];
                     let recorder = &mut Recorder::new(&job);
                     write(table, recorder, &units, &UnitEffects::default(), drafted.effects, None)
                         .into()
                 }
-                Err(error) => Attempt::Done(UnitEffects::reply(error_reply(error))),
+                Err(error) => AttemptOutcome::Done(UnitEffects::reply(error_reply(error))),
             },
         }
     }
@@ -164,9 +164,9 @@ fn execute(
     job: &PipelineJob,
     units: &[&Unit],
     allowance: Allowance,
-) -> Attempt {
+) -> AttemptOutcome {
     if units.is_empty() {
-        return Attempt::TooLong;
+        return AttemptOutcome::TooLong;
     }
     let mut recorder = Recorder::new(job);
     together_or_singly(units, |units, earlier| {
@@ -187,22 +187,23 @@ fn write(
     work_max: Option<Work>,
 ) -> Result<UnitEffects, Abort> {
     let writes = core::mem::take(&mut effects.writes);
-    let note = effects.events.pop().map(|events| events as ChangeNote);
+    let annotation = effects.events.pop().map(|events| events as ChangeAnnotation);
     if writes.is_empty() {
-        if let Some(note) = note {
-            table.report_note(note);
+        if let Some(annotation) = annotation {
+            table.report_annotation(annotation);
         }
         return Ok(effects);
     }
     let record = recorder.record(earlier, &effects)?;
-    let error = match table.with_note(note, |table| table.write(writes, work_max, record)) {
-        Ok(ProcedureWrite::Done) => {
-            recorder.advance(earlier, &effects);
-            return Ok(effects);
-        }
-        Ok(ProcedureWrite::GaveWay) => return Err(Abort::Exhausted),
-        Err(error) => error,
-    };
+    let error =
+        match table.with_annotation(annotation, |table| table.write(writes, work_max, record)) {
+            Ok(ProcedureWrite::Done) => {
+                recorder.advance(earlier, &effects);
+                return Ok(effects);
+            }
+            Ok(ProcedureWrite::GaveWay) => return Err(Abort::Exhausted),
+            Err(error) => error,
+        };
     let RequestError::Submit(SubmitError::Refused(refusal)) = &error else {
         return Err(Abort::Failed(error_reply(error)));
     };

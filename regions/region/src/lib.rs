@@ -7,7 +7,7 @@
 //!                     └─────────────── commits ───────────────────┘
 //! ```
 //!
-//! Each service owns its notes and its tasks. It learns of commits as a
+//! Each service owns its state and its tasks. It learns of commits as a
 //! [`CommitListener`](tombolo_actors::CommitListener), and writes through the leader as a client does.
 //!
 //! Each folder uses only those before it: `sweep`, `folding`, `texts`, `rendering`, `resolvers`, `escrow`,
@@ -45,7 +45,7 @@ pub use tombolo_actors::ChangeWarning;
 pub use tombolo_actors::planted;
 pub use tombolo_actors::{
     AUDIT_QUEUE_MAX, AgreementReport, Applied, ArchiveStatus, AtomicTransitions, Audit, AuditEvent,
-    Authored, Backlog, BreakerStatus, ChangeNote, CompletedBackup, ConfirmationScope,
+    Authored, Backlog, BreakerStatus, ChangeAnnotation, CompletedBackup, ConfirmationScope,
     DeadlineEntry, DeadlinePage, DeciderNotes, DirectoryReport, ErasureAnswers, ForeignBackup,
     ForkRecovery, ForkRecoveryError, ForkedDisk, ForwardAnswer, ForwardError, ForwardHandler,
     ForwardReply, ForwardRequest, Found, GroupTransitions, Guarantees, HomeReport, Impairment,

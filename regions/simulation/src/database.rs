@@ -10,8 +10,8 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use tombolo_region::host::is_simulated;
 use tombolo_storage::database::{
-    Area, Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, MemoryDatabase,
-    Page, Selection, WriteSet,
+    Area, Database, DatabaseError, DatabaseReader, Fence, KeyValue, MemoryDatabase, Page,
+    Selection, StoredLease, WriteSet,
 };
 
 use crate::Random;
@@ -170,11 +170,11 @@ impl DatabaseReader for PinnedRevision {
 }
 
 impl Database for SimulatedDatabase {
-    fn lease(&self) -> Result<LeaseRecord, DatabaseError> {
+    fn lease(&self) -> Result<StoredLease, DatabaseError> {
         self.call(|| self.memory.lease())
     }
 
-    fn transfer(&self, expected: LeaseRecord, holder: u64) -> Result<(), DatabaseError> {
+    fn transfer(&self, expected: StoredLease, holder: u64) -> Result<(), DatabaseError> {
         if self.refuses_transfers.load(Ordering::Relaxed) {
             return Err(DatabaseError::Fenced);
         }

@@ -53,7 +53,7 @@ pub const PLACEMENT_FILE: &str = placement::FILE;
 /// The file with a backup's data.
 pub const STATE_FILE: &str = FILE;
 /// The file with a backup's tokens. Not every backup has one.
-pub const TOKEN_FILE: &str = crate::records::token_file::FILE;
+pub const TOKEN_FILE: &str = crate::metadata::token_file::FILE;
 
 /// The approximate memory of the items that are written together.
 const CHUNK_BYTES: usize = 4 << 20;

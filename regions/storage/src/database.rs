@@ -24,15 +24,15 @@ pub enum Area {
     Nodes,
     /// The journal's frames and segment heads.
     Journal,
-    /// The small files, such as the identity and the voter's record.
-    Records,
+    /// The small files, such as the identity and the voter's state.
+    Metadata,
     /// The items, their indexes and the checkpoint.
     State,
 }
 
 impl Area {
     /// All areas.
-    pub const ALL: [Self; 4] = [Self::Nodes, Self::Journal, Self::Records, Self::State];
+    pub const ALL: [Self; 4] = [Self::Nodes, Self::Journal, Self::Metadata, Self::State];
 }
 
 /// A key with its value.
@@ -40,7 +40,7 @@ pub type KeyValue = (Vec<u8>, Vec<u8>);
 
 /// The stored lease. A new region has the default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct LeaseRecord {
+pub struct StoredLease {
     /// The holder's random id, or 0 if the lease is free.
     pub holder: u64,
     /// The revision of [`Area::Nodes`].
@@ -114,12 +114,12 @@ pub trait DatabaseReader: Send + Sync + Debug {
 /// One region's part of a database. Reads see all finished writes. A write is atomic, and durable at return.
 pub trait Database: DatabaseReader {
     /// Reads the lease.
-    fn lease(&self) -> Result<LeaseRecord, DatabaseError>;
+    fn lease(&self) -> Result<StoredLease, DatabaseError>;
 
     /// Gives the lease to `holder` and adds 1 to its revision. It is fenced unless the lease equals `expected`.
     ///
     /// At return, each write of an earlier holder is visible or will never be. A frozen holder cannot delay it.
-    fn transfer(&self, expected: LeaseRecord, holder: u64) -> Result<(), DatabaseError>;
+    fn transfer(&self, expected: StoredLease, holder: u64) -> Result<(), DatabaseError>;
 
     /// Inserts or replaces `entries` in the journal, and leaves its revision.
     fn append(&self, fence: Fence<'_>, entries: &[KeyValue]) -> Result<(), DatabaseError>;

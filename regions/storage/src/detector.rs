@@ -1,7 +1,7 @@
-//! The detector turns the applier's notes into [anomalies](tombolo_replication::anomaly), beside the leader.
+//! The detector turns the applier's signs into [anomalies](tombolo_replication::anomaly), beside the leader.
 //!
-//! A note lies in the layer of its change. The detector must run before that layer is materialized, so that a replay
-//! after a crash notes the change again. The anomalies themselves are in a file.
+//! A sign lies in the layer of its change. The detector must run before that layer is materialized, so that a replay
+//! after a crash leaves the sign again. The anomalies themselves are in a file.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -11,7 +11,9 @@ use arc_swap::ArcSwap;
 use tombolo_causality::Dot;
 use tombolo_protocol::decode_change;
 use tombolo_replication::Change;
-use tombolo_replication::anomaly::{Anomaly, AnomalyKind, AnomalyLog, Candidate, Note, Suspect};
+use tombolo_replication::anomaly::{
+    Anomaly, AnomalyKind, AnomalyLog, AnomalySign, Candidate, Suspect,
+};
 use tombolo_replication::idempotency::{
     BatchPlace, IdempotencyKeyHash, LedgerLimits, LedgerRecord,
 };
@@ -19,11 +21,11 @@ use tombolo_replication::idempotency::{
 use crate::disk::Disk;
 use crate::journal::JournalReader;
 use crate::log::{LogRead, LogReader, malformed};
-use crate::records::anomalies;
+use crate::metadata::anomalies;
 use crate::{StorageError, Store, View};
 
-/// The notes whose keys are looked up together.
-const NOTES_PER_LOOKUP: usize = 256;
+/// The signs whose keys are looked up together.
+const SIGNS_PER_LOOKUP: usize = 256;
 
 /// A search for an author's earlier tally reads this many of its changes, or this many bytes.
 const SEARCHED_CHANGES: u64 = 1_024;
@@ -39,8 +41,8 @@ pub struct Detector {
     journal: JournalReader,
     disk: Arc<dyn Disk>,
     limits: LedgerLimits,
-    /// The notes that a failed run has left.
-    notes: Vec<Note>,
+    /// The signs that a failed run has left.
+    signs: Vec<AnomalySign>,
     log: Arc<ArcSwap<AnomalyLog>>,
     /// The log as the file has it.
     saved: Arc<AnomalyLog>,
@@ -60,7 +62,7 @@ impl Detector {
             journal: store.reader.clone(),
             disk,
             limits: LedgerLimits { ttl_ms, ..LedgerLimits::default() },
-            notes: Vec::new(),
+            signs: Vec::new(),
             log: Arc::new(ArcSwap::new(Arc::clone(&saved))),
             saved,
         })
@@ -71,19 +73,21 @@ impl Detector {
         Arc::clone(&self.log)
     }
 
-    /// Checks the notes of all durable changes. The anomalies are durable at return. After an error, the next run
+    /// Checks the signs of all durable changes. The anomalies are durable at return. After an error, the next run
     /// does the rest.
     pub fn run(&mut self, now_ms: u64) -> Result<(), StorageError> {
         let view = self.views.load_full();
         for layer in view.layers.iter().rev() {
-            layer.notes().take_into(view.commit, &mut self.notes);
+            layer.signs().take_into(view.commit, &mut self.signs);
         }
         let candidates = self.candidates(&view)?;
         let doubles = self.read_attempts(candidates)?.into_iter().filter_map(Candidate::conclude);
         let doubles = doubles.map(|(item, double)| (item, AnomalyKind::Double(double)));
-        let expiries = core::mem::take(&mut self.notes).into_iter().filter_map(|note| match note {
-            Note::EarlyExpiry(item, expiry) => Some((item, AnomalyKind::EarlyExpiry(expiry))),
-            Note::Suspect(_) => None,
+        let expiries = core::mem::take(&mut self.signs).into_iter().filter_map(|sign| match sign {
+            AnomalySign::EarlyExpiry(item, expiry) => {
+                Some((item, AnomalyKind::EarlyExpiry(expiry)))
+            }
+            AnomalySign::Suspect(_) => None,
         });
 
         let mut log = AnomalyLog::clone(&self.log.load());
@@ -104,10 +108,10 @@ impl Detector {
     /// Looks up the keys of the suspects. It returns no more candidates than the log can keep.
     fn candidates(&self, view: &View) -> Result<Vec<Candidate>, StorageError> {
         let mut candidates = VecDeque::new();
-        for notes in self.notes.chunks(NOTES_PER_LOOKUP) {
-            let suspects = notes.iter().filter_map(|note| match note {
-                Note::Suspect(suspect) => Some(suspect),
-                Note::EarlyExpiry(..) => None,
+        for signs in self.signs.chunks(SIGNS_PER_LOOKUP) {
+            let suspects = signs.iter().filter_map(|sign| match sign {
+                AnomalySign::Suspect(suspect) => Some(suspect),
+                AnomalySign::EarlyExpiry(..) => None,
             });
             let records = records_of(view, suspects.clone())?;
             for suspect in suspects {
@@ -132,7 +136,7 @@ impl Detector {
                 wanted.entry(dot).or_default().push(at);
             }
         }
-        // An unreadable change costs its amount, and must not hold up the later notes.
+        // An unreadable change costs its amount, and must not hold up the later signs.
         let mut reader = self.journal.log_for_peers();
         for (dot, readers) in wanted {
             let Some(change) = changes_through(&mut reader, dot, 1)?.pop() else { continue };

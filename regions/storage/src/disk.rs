@@ -14,9 +14,9 @@ pub(crate) mod exhausted;
 #[cfg(test)]
 pub(crate) mod failing;
 mod log_file;
+mod metadata;
 mod private;
 mod real;
-mod records;
 pub(crate) mod space;
 pub(crate) mod suspect;
 
@@ -28,10 +28,10 @@ use std::sync::Arc;
 use rustix::fs::StatVfs;
 
 pub use copy_on_write::CopyOnWriteDisk;
+pub use metadata::MetadataDisk;
 pub(crate) use private::{create_directory, make_private};
 pub(crate) use real::LOCK_NAME;
 pub use real::{DiskOpenError, RealDisk, sync_parent};
-pub use records::RecordDisk;
 
 /// The folders of a data directory that belong to other spaces: their copies, and their witnesses.
 pub const SPACE_FOLDERS: [&str; 2] = ["spaces", "witnesses"];

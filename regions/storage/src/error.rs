@@ -146,7 +146,7 @@ impl StorageError {
                 Some(journal::segment::FOLDER)
             }
             Self::IdentityMalformed { .. } | Self::IdentityNewer { .. } | Self::Foreign { .. } => {
-                Some(crate::records::identity::FILE)
+                Some(crate::metadata::identity::FILE)
             }
             _ => None,
         }

@@ -9,9 +9,9 @@
 
 mod hints;
 mod items;
-mod notes;
 mod requests;
 mod shared_set;
+mod signs;
 pub(crate) mod versions;
 
 use core::ops::Bound;
@@ -28,9 +28,9 @@ use tombolo_replication::tentative::VoidWrite;
 
 pub(crate) use self::hints::Hint;
 use self::items::Items;
-use self::notes::LayerNotes;
 use self::requests::{RecentRecord, RecentRequests};
 use self::shared_set::SharedSet;
+use self::signs::LayerSigns;
 use self::versions::Versions;
 use crate::keys::byte_range::ByteRange;
 use crate::keys::filter::{Filter, KeyHash};
@@ -52,7 +52,7 @@ pub(crate) struct Layer {
     /// The inverted earliest deadline of any version, so that the default stands for none.
     inverted_deadline: AtomicU64,
     requests: Mutex<RecentRequests>,
-    notes: Mutex<LayerNotes>,
+    signs: Mutex<LayerSigns>,
     /// The void writes and their commits.
     void: Mutex<Vec<(u64, VoidWrite)>>,
     bytes: AtomicUsize,

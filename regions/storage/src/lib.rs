@@ -22,8 +22,8 @@ mod keys;
 mod layer;
 mod log;
 mod materializer;
+mod metadata;
 mod overlay;
-mod records;
 mod state;
 mod store;
 #[cfg(test)]
@@ -35,9 +35,9 @@ mod view;
 pub use collections::{CachePool, CollectionCache, CollectionUse, Found, ItemPin, Unloaded};
 pub use current_space::{current_space, in_current_space, in_space, set_current_space};
 pub use database::lease::{Candidate, Lease, LeaseOptions};
-pub use database::registry::{NodeRecord, NodeSpaces, Registry, SpaceLease, SpaceReport};
+pub use database::registry::{NodeEntry, NodeSpaces, Registry, SpaceLease, SpaceReport};
 pub use detector::Detector;
-pub use disk::RecordDisk;
+pub use disk::MetadataDisk;
 pub use disk::exhausted::Exhausted;
 pub use disk::space::{DiskShortage, DiskSpace, SPACE_RETRY_INTERVAL};
 pub use error::{StorageError, with_causes};
@@ -47,23 +47,23 @@ pub use log::{
     RetainedChange,
 };
 pub use materializer::{MaterializedLayer, Materializer, SealedLayer};
+pub use metadata::decider_file::DeciderFile;
+pub use metadata::identity::Identity;
+pub use metadata::known_region::KnownRegion;
+pub use metadata::last_caught_up::LastCaughtUp;
+pub use metadata::marker::MarkerFile;
+pub use metadata::outage::mark_running;
+pub use metadata::paused_links::PausedLinks;
+pub use metadata::pending_transfer::PendingTransfer;
+pub use metadata::reauthored::{ReauthoredReader, ReauthoredWriter};
+pub use metadata::refused_writes::RefusedWrites;
+pub use metadata::removal::Removal;
+pub use metadata::{applied_at, audit, loss_evidence, token_file, voter_state};
 pub use overlay::{
-    AtomicTransitions, ChangeNote, ChangedItems, CommitGroup, GroupTransitions, ItemLookup, Load,
-    LoadError, Loaded, Needed, Overlay, ResizeCause, ResizedKey, RetiredLayer, Transition,
+    AtomicTransitions, ChangeAnnotation, ChangedItems, CommitGroup, GroupTransitions, ItemLookup,
+    Load, LoadError, Loaded, Needed, Overlay, ResizeCause, ResizedKey, RetiredLayer, Transition,
     TransitionListener, TransitionSlot,
 };
-pub use records::decider_file::DeciderFile;
-pub use records::identity::Identity;
-pub use records::known_region::KnownRegion;
-pub use records::last_caught_up::LastCaughtUp;
-pub use records::marker::MarkerFile;
-pub use records::outage::mark_running;
-pub use records::paused_links::PausedLinks;
-pub use records::pending_transfer::PendingTransfer;
-pub use records::reauthored::{ReauthoredReader, ReauthoredWriter};
-pub use records::refused_writes::RefusedWrites;
-pub use records::removal::Removal;
-pub use records::{applied_at, audit, loss_evidence, token_file, voter_record};
 pub use state::redb_backend::{RedbBackend, WriteBufferOptions};
 pub use state::{DatabaseReads, OpenMode};
 pub use store::{Followed, Follower, OverlayOptions, Store, StoreOptions};

@@ -53,7 +53,8 @@ use self::tentative::TentativeItems;
 pub(crate) use self::transfer::JoinRecord;
 use self::transitions::TransitionRecorder;
 pub use self::transitions::{
-    AtomicTransitions, ChangeNote, GroupTransitions, Transition, TransitionListener, TransitionSlot,
+    AtomicTransitions, ChangeAnnotation, GroupTransitions, Transition, TransitionListener,
+    TransitionSlot,
 };
 use self::write_cache::WriteCache;
 use crate::collections::Retention;

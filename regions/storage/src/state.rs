@@ -51,7 +51,7 @@ pub(crate) use self::snapshot::{ScanEntry, SmallRow, StateSnapshot};
 pub(crate) use self::source::{EngineSnapshot, Scan, StateSource, StateStore};
 use crate::collections::CollectionCache;
 use crate::disk::{Disk, DiskFile};
-use crate::records::outage::RunMarker;
+use crate::metadata::outage::RunMarker;
 use crate::{OverlayOptions, RedbBackend, StorageError, WriteBufferOptions};
 
 const ITEMS: redb::TableDefinition<'static, &[u8], &[u8]> = redb::TableDefinition::new("items");

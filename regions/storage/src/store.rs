@@ -25,8 +25,8 @@ use crate::journal::{
 };
 use crate::log::LogReader;
 use crate::materializer::{Materializer, SealedLayer};
+use crate::metadata::outage::{self, RunMarker};
 use crate::overlay::Overlay;
-use crate::records::outage::{self, RunMarker};
 use crate::state::{
     Compactor, OpenMode, RemoteState, StateDatabase, StateFile, StateStore as _, catch_damage,
 };

@@ -210,7 +210,7 @@ impl CommandListener for Events {
     }
 
     fn without_change(&self, events: Arc<CommandEvents>) {
-        let step = AtomicTransitions { note: Some(events), ..AtomicTransitions::default() };
+        let step = AtomicTransitions { annotation: Some(events), ..AtomicTransitions::default() };
         self.dropped.inc_by(self.queue.lock().add_steps(vec![step]));
         self.queued.notify_one();
     }

@@ -19,7 +19,7 @@ use tombolo_postgres::Postgres;
 use tombolo_region::{ErasureAnswers, Process, StoppedRegion};
 use tombolo_replication::space::{Space, Spaces};
 use tombolo_settings::Settings;
-use tombolo_storage::database::LeaseRecord;
+use tombolo_storage::database::StoredLease;
 use tombolo_storage::disk::{CopyOnWriteDisk, Disk as _, RealDisk, sync_parent};
 
 /// The empty file in a directory whose data may be partly removed.
@@ -28,7 +28,7 @@ const MARK: &str = "erasing";
 /// A space's schema, whose lease no node renews.
 struct IdleSchema {
     database: Arc<Postgres>,
-    lease: LeaseRecord,
+    lease: StoredLease,
 }
 
 /// Erases the stopped copy or witness that `settings` describe. It blocks, and may be repeated.

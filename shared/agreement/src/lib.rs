@@ -24,7 +24,7 @@ pub use node::{NodeStep, Options, RaftParticipant, RegionFacts};
 pub use packet::{Message, MessageKind, NodeReport, Packet, PacketOrigin};
 pub use state::{
     GroupId, Proposal, RaftCommand, RaftEntry, RaftLog, RaftSnapshot, Role, Seat, VoterId,
-    VoterRecord,
+    VoterState,
 };
 pub use status::{ConfirmedRead, Leadership, Status};
 

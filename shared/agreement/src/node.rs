@@ -1,7 +1,7 @@
 //! A node plays one region's part in the agreement.
 //!
 //! The caller feeds it any number of inputs, then calls [`RaftParticipant::poll`]. The node releases a packet or status
-//! only after the record behind it is durable.
+//! only after the state behind it is durable.
 
 mod bootstrap;
 mod inbound;
@@ -21,7 +21,7 @@ use self::reads::ReadTracker;
 use crate::AgreementError;
 use crate::group::{Effects, RaftGroup};
 use crate::packet::{NodeReport, Packet, PacketOrigin};
-use crate::state::{Proposal, RaftSnapshot, VoterId, VoterRecord};
+use crate::state::{Proposal, RaftSnapshot, VoterId, VoterState};
 use crate::status::{Leadership, Status};
 
 /// Settings that are fixed for one process.
@@ -37,7 +37,7 @@ pub struct Options {
     pub election_ticks: usize,
     /// Random bits, new for every process.
     pub nonce: u64,
-    /// A term above all earlier ones, for a cluster that has lost every record but not its data.
+    /// A term above all earlier ones, for a cluster that has lost every state but not its data.
     pub recovery_term: u32,
     /// True if every member confirmed at this startup that the directory is not a stale copy.
     pub is_confirmed: bool,
@@ -66,7 +66,7 @@ pub struct RegionFacts {
 #[derive(Debug)]
 pub enum NodeStep {
     /// Make this durable, call [`RaftParticipant::synced`] before any other input, and poll again.
-    Persist(Box<VoterRecord>),
+    Persist(Box<VoterState>),
     /// Send each packet on the connection with its region, and publish the status.
     Proceed(Vec<(RegionId, Packet)>, Box<Status>),
 }
@@ -110,9 +110,9 @@ fn voter_id(nonce: u64) -> VoterId {
 }
 
 impl RaftParticipant {
-    /// Starts from a valid record. If the record has no log, the node takes a new id.
-    pub fn new(options: Options, record: VoterRecord) -> Result<Self, AgreementError> {
-        let VoterRecord { revision, term, log } = record;
+    /// Starts from a valid state. If the state has no log, the node takes a new id.
+    pub fn new(options: Options, durable: VoterState) -> Result<Self, AgreementError> {
+        let VoterState { revision, term, log } = durable;
         let own = PacketOrigin {
             region: options.region,
             id: log.as_ref().map_or(voter_id(options.nonce), |log| log.id),
@@ -207,17 +207,17 @@ impl RaftParticipant {
         self.group.as_mut().filter(|_| may_lead).map_or(Ok(()), RaftGroup::take_lead)
     }
 
-    /// Returns [`Status::has_earlier_voter`], which a caller may need before it persists a record.
+    /// Returns [`Status::has_earlier_voter`], which a caller may need before it persists a state.
     pub fn has_earlier_voter(&self) -> bool {
         self.has_earlier_voter
     }
 
-    /// Reports that the record of the last [`NodeStep::Persist`] is durable.
+    /// Reports that the state of the last [`NodeStep::Persist`] is durable.
     ///
     /// # Panics
-    /// Panics if no record was due.
+    /// Panics if no state was due.
     pub fn synced(&mut self) {
-        assert!(self.effects.must_sync, "each revision belongs to one written record");
+        assert!(self.effects.must_sync, "each revision belongs to one written state");
         self.own.revision += 1;
         self.effects.must_sync = false;
     }
@@ -236,8 +236,8 @@ impl RaftParticipant {
         self.advance()?;
         if self.effects.must_sync {
             let log = self.group.as_ref().map(RaftGroup::log).transpose()?;
-            let record = VoterRecord { revision: self.own.revision + 1, term: self.term(), log };
-            return Ok(NodeStep::Persist(Box::new(record)));
+            let durable = VoterState { revision: self.own.revision + 1, term: self.term(), log };
+            return Ok(NodeStep::Persist(Box::new(durable)));
         }
         self.last_leader = self.leadership().map(|it| it.leader).or(self.last_leader);
         Ok(NodeStep::Proceed(self.packets(), Box::new(self.status())))
@@ -301,7 +301,7 @@ impl RaftParticipant {
     }
 
     /// True if this node is the sole voter and must hear from all members before its first change. It has no
-    /// majority to expose a stale record or a promotion in its absence.
+    /// majority to expose a stale state or a promotion in its absence.
     fn awaits_members(&self) -> bool {
         let is_alone = |it: &Arc<RaftSnapshot>| it.voters().all(|(id, _)| id == self.own.id);
         !self.has_heard_all && self.snapshot().is_some_and(is_alone)

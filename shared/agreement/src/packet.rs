@@ -17,7 +17,7 @@ pub struct Packet {
     pub from: PacketOrigin,
     /// The destination.
     pub to: RegionId,
-    /// The destination's process, if it started from a stale copy of its record.
+    /// The destination's process, if it started from a stale copy of its state.
     pub outdated: Option<u64>,
     /// The sender's group, to which the messages and the proposal belong.
     pub group: Option<GroupId>,
@@ -40,7 +40,7 @@ pub struct PacketOrigin {
     pub process: u64,
     /// The packet's sequence number within that process.
     pub sequence: u64,
-    /// The revision of the record from which that process started.
+    /// The revision of the state from which that process started.
     pub first_revision: u64,
     /// The latest durable revision.
     pub revision: u64,

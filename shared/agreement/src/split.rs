@@ -1,4 +1,4 @@
-//! A voter whose record was put back can split a group into two histories.
+//! A voter whose state was put back can split a group into two histories.
 //!
 //! For example, a and b agree on a change. Then b is put back, and elects a leader with c while a is down. Both
 //! sides now fill the same indexes, perhaps in the same term. Raft assumes that this cannot happen, and would

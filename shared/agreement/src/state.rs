@@ -1,4 +1,4 @@
-//! These types hold the replicated state, its log, and a voter's durable record.
+//! These types hold the replicated state, its log, and a voter's durable state.
 //!
 //! They define the encoding: keep the field order, and add new variants at the end.
 
@@ -116,7 +116,7 @@ pub struct RaftLog {
 
 /// Everything that a node keeps on disk.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct VoterRecord {
+pub struct VoterState {
     /// Increases with every write, so that peers can detect a stale copy.
     pub revision: u64,
     /// The highest term seen, in any group.
@@ -202,8 +202,8 @@ impl RaftSnapshot {
     }
 }
 
-impl VoterRecord {
-    /// True if a node can start from this record.
+impl VoterState {
+    /// True if a node can start from this state.
     pub fn is_valid(&self) -> bool {
         is_in_range(self.term, self.revision)
             && self.log.as_ref().is_none_or(|RaftLog { snapshot, entries, .. }| {

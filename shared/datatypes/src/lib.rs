@@ -15,6 +15,7 @@ mod crdt;
 
 mod addition;
 mod cell;
+mod conflict;
 mod data_type;
 mod deadline;
 mod delta;
@@ -24,7 +25,6 @@ mod growth;
 mod horizon;
 mod item;
 mod json;
-mod loss;
 mod memory;
 mod operation;
 mod ordered_map;
@@ -51,6 +51,7 @@ pub use cell::settled::{
     ConflictDecision, ConflictDecisions, DecidedWrite, Outcome, StoredDecision,
 };
 pub use cell::{Cell, CellWrite, Content, Effect, Presence};
+pub use conflict::{CellConflict, ConflictReason};
 pub use crdt::{Crdt, DataType, DeltaBody, TypeState};
 pub use data_type::TableFeature;
 pub use deadline::{Deadline, Deadlines, Expiry, StoredDeadline};
@@ -60,7 +61,6 @@ pub use horizon::Horizon;
 pub use item::ItemState;
 pub use item::head::ItemHead;
 pub use json::{JsonError, JsonFault, JsonText};
-pub use loss::{CellConflict, LossReason};
 pub use operation::{
     ItemLimits, Operation, OperationError, SettleAction, Settlement, WrittenValue,
 };
@@ -79,7 +79,7 @@ pub use types::bounded_counter::{
 };
 pub use types::counter::{CounterDelta, CounterState, Tallies, Tally};
 pub use types::document::{
-    DocumentDelta, DocumentState, FieldKind, FieldWrite, Losses, Step, VisibleField,
+    DocumentDelta, DocumentState, FieldKind, FieldWrite, OpenConflicts, Step, VisibleField,
 };
 pub use types::flag::{FlagDelta, FlagState};
 pub use types::redis::{self, KeyEffect, RedisDelta, RedisState, Reset};

@@ -33,8 +33,9 @@ impl ItemState {
             && written.stamp >= provisional.stamp
             && written.stamp.epoch() == provisional.stamp.epoch();
         // A document indexes its lost writes by their dots.
-        let is_indexed =
-            self.losses().is_some_and(|losses| losses.changes().any(|dot| *dot == provisional.dot));
+        let is_indexed = self.open_conflicts().is_some_and(|open_conflicts| {
+            open_conflicts.changes().any(|dot| *dot == provisional.dot)
+        });
         if !keeps_order || is_indexed || !delta.may_be_provisional() {
             return None;
         }

@@ -1,34 +1,35 @@
-//! This module encodes a voter's durable record and the agreement's packets.
+//! This module encodes a voter's durable state and the agreement's packets.
 //!
 //! ```text
-//! record: version u8 │ postcard │ crc32c u32 le
+//! state: version u8 │ postcard │ crc32c u32 le
 //! ```
 
-use tombolo_agreement::{Packet, VoterRecord};
+use tombolo_agreement::{Packet, VoterState};
 
 use crate::envelope::{append, decode_exact, strip_version};
 use crate::rules::require;
 use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
-const RECORD: &str = "voter's record";
+const VOTER_STATE: &str = "voter's state";
 const PACKET: &str = "Raft packet";
 
-/// Encodes a voter's record.
-pub fn encode_voter_record(record: &VoterRecord) -> Result<Vec<u8>, EncodeError> {
-    require(RECORD, record.is_valid())?;
-    let mut out = append(RECORD, vec![VERSION], record)?;
+/// Encodes a voter's state.
+pub fn encode_voter_state(durable: &VoterState) -> Result<Vec<u8>, EncodeError> {
+    require(VOTER_STATE, durable.is_valid())?;
+    let mut out = append(VOTER_STATE, vec![VERSION], durable)?;
     out.extend(crc32c::crc32c(&out).to_le_bytes());
     Ok(out)
 }
 
-/// Decodes a voter's record.
-pub fn decode_voter_record(bytes: &[u8]) -> Result<VoterRecord, DecodeError> {
+/// Decodes a voter's state.
+pub fn decode_voter_state(bytes: &[u8]) -> Result<VoterState, DecodeError> {
     let (content, checksum) = bytes.split_last_chunk().ok_or(DecodeError::EndsEarly)?;
-    require(RECORD, crc32c::crc32c(content) == u32::from_le_bytes(*checksum))?;
-    let record: VoterRecord = decode_exact(RECORD, strip_version(RECORD, VERSION, content)?)?;
-    require(RECORD, record.is_valid())?;
-    Ok(record)
+    require(VOTER_STATE, crc32c::crc32c(content) == u32::from_le_bytes(*checksum))?;
+    let durable: VoterState =
+        decode_exact(VOTER_STATE, strip_version(VOTER_STATE, VERSION, content)?)?;
+    require(VOTER_STATE, durable.is_valid())?;
+    Ok(durable)
 }
 
 pub(crate) fn encode_packet(out: Vec<u8>, packet: &Packet) -> Result<Vec<u8>, EncodeError> {

@@ -65,7 +65,7 @@ pub use access::{
     PRINCIPAL_HEADER, TokenFile, TokenReply, TokenRequest, decode_principal, encode_principal,
 };
 pub use admission::{AdmissionPolicy, DialingPeer, PeerRelation};
-pub use agreement::{decode_voter_record, encode_voter_record};
+pub use agreement::{decode_voter_state, encode_voter_state};
 pub use base_vector::BaseVector;
 pub use borrow::BorrowRequest;
 pub use catalog::{decode_catalog, encode_catalog};

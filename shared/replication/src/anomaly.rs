@@ -4,7 +4,7 @@
 //! attempts count: a [`Double`]. Or a region deletes an expired cart whose TTL another has extended: an [`EarlyExpiry`].
 //!
 //! ```text
-//! applier ─ Note ─▶ (a task beside the leader: the ledger, the journal) ─ Candidate ─▶ AnomalyLog
+//! applier ─ AnomalySign ─▶ (a task beside the leader: the ledger, the journal) ─ Candidate ─▶ AnomalyLog
 //! ```
 //!
 //! Detection writes no item and sends no message. Each region reports what it has found itself, and corrects nothing:
@@ -14,13 +14,13 @@ mod candidate;
 mod double;
 mod expiry;
 mod log;
-mod note;
+mod sign;
 
 pub use self::candidate::Candidate;
-pub use self::double::{Attempt, Double};
+pub use self::double::{AppliedAttempt, Double};
 pub use self::expiry::EarlyExpiry;
 pub use self::log::AnomalyLog;
-pub use self::note::{Note, Suspect};
+pub use self::sign::{AnomalySign, Suspect};
 use crate::ItemKey;
 
 /// A wrong result in one item.

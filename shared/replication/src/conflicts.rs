@@ -9,7 +9,7 @@ use core::fmt;
 use core::str::FromStr;
 
 use tombolo_datatypes::{Element, ItemState, JsonText, Outcome, SettleAction, Settlement, WriteId};
-use tombolo_resolvers::{LossReason, ResolverKind, VisibleItem, VisibleValue, WriteView};
+use tombolo_resolvers::{ConflictReason, ResolverKind, VisibleItem, VisibleValue, WriteView};
 
 use self::revisions::is_whole_item;
 use crate::{ItemKey, Key, TableId};
@@ -44,7 +44,7 @@ pub struct ConflictRecord {
     /// The resolver that picked the winner.
     pub resolver: ResolverKind,
     /// The reason for its choice.
-    pub reason: LossReason,
+    pub reason: ConflictReason,
     /// The status: open, restored or dismissed.
     pub outcome: Outcome,
 }
@@ -128,7 +128,7 @@ impl ConflictRecord {
         element: Option<Element>,
         (lost, kept): (RecordedWrite, RecordedWrite),
         resolver: ResolverKind,
-        (reason, outcome): (LossReason, Outcome),
+        (reason, outcome): (ConflictReason, Outcome),
     ) -> Self {
         let path = path(element.as_ref(), resolver);
         let cell = element.as_ref().map(Element::unique_name).unwrap_or_default();

@@ -12,7 +12,7 @@ use tombolo_datatypes::{
 };
 
 use crate::visible::has_lost;
-use crate::{LossReason, LostWrite, Resolver, VisibleItem, WriteView, permanent_winner};
+use crate::{ConflictReason, LostWrite, Resolver, VisibleItem, WriteView, permanent_winner};
 
 /// The `max` and `min` resolvers.
 #[derive(Clone, Copy, Debug)]
@@ -87,8 +87,8 @@ impl Resolver for Extreme {
             return Vec::new();
         };
         let beyond = match self {
-            Self::Max => LossReason::LowerThanWinner,
-            Self::Min => LossReason::HigherThanWinner,
+            Self::Max => ConflictReason::LowerThanWinner,
+            Self::Min => ConflictReason::HigherThanWinner,
         };
         let kept = WriteView::new(winner);
         let current = winner.generation();
@@ -98,7 +98,7 @@ impl Resolver for Extreme {
         losers
             .map(|(write, outcome)| {
                 let is_current = write.generation() == current;
-                let reason = if is_current { beyond } else { LossReason::EarlierGeneration };
+                let reason = if is_current { beyond } else { ConflictReason::EarlierGeneration };
                 LostWrite { element: None, lost: WriteView::new(write), kept, reason, outcome }
             })
             .collect()

@@ -33,5 +33,5 @@ pub use engine::{Engine, FoldError, Input, SourceError, Watchdog};
 pub use kind::{ResolverKind, ResolverKindError};
 pub use resolver::{Resolver, Terms};
 pub use text_engine::{DeletedContent, Edited, TextDocument, TextEngine, TextError};
-pub use tombolo_datatypes::{LossReason, VisibleSet, VisibleValue, WriteId};
+pub use tombolo_datatypes::{ConflictReason, VisibleSet, VisibleValue, WriteId};
 pub use visible::{LostWrite, Siblings, VisibleItem, WriteView};

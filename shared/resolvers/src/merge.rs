@@ -11,7 +11,7 @@ use tombolo_causality::Dot;
 use tombolo_datatypes::{ItemState, Presence};
 
 use crate::visible::has_lost;
-use crate::{LossReason, LostWrite, Resolver, VisibleItem};
+use crate::{ConflictReason, LostWrite, Resolver, VisibleItem};
 
 #[derive(Debug)]
 pub(crate) struct Merge {
@@ -47,7 +47,7 @@ impl Resolver for Merge {
                 if has_lost(outcome, write.side != winner.side) {
                     let lost = write.into();
                     let kept = winner.into();
-                    let reason = LossReason::Concurrent;
+                    let reason = ConflictReason::Concurrent;
                     conflicts.push(LostWrite { element, lost, kept, reason, outcome });
                 }
             }

@@ -1,7 +1,7 @@
 //! These types describe an item's visible value and its conflicts.
 
 use tombolo_datatypes::{
-    CellConflict, CellEntry, CellWrite, Effect, JsonText, Live, LossReason, Outcome, Path,
+    CellConflict, CellEntry, CellWrite, ConflictReason, Effect, JsonText, Live, Outcome, Path,
     RegisterState, VisibleValue, Write, WriteId,
 };
 
@@ -39,7 +39,7 @@ pub struct LostWrite<'a> {
     /// The winning write.
     pub kept: WriteView<'a>,
     /// The reason for the loss.
-    pub reason: LossReason,
+    pub reason: ConflictReason,
     /// The conflict's outcome, which is never `Covered`.
     pub outcome: Outcome,
 }
@@ -58,7 +58,7 @@ impl<'a> LostWrite<'a> {
             element: None,
             lost: WriteView::new(write),
             kept,
-            reason: LossReason::Concurrent,
+            reason: ConflictReason::Concurrent,
             outcome,
         });
         lost.collect()

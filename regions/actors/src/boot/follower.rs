@@ -8,7 +8,7 @@ use actix::Addr;
 use actix::dev::channel::channel;
 use arc_swap::ArcSwap;
 use tokio::time::Instant;
-use tombolo_agreement::VoterRecord;
+use tombolo_agreement::VoterState;
 use tombolo_settings::Settings;
 use tombolo_storage::{Follower, Identity, StorageError, token_file};
 
@@ -50,7 +50,7 @@ pub(crate) fn actors(
     (published, current_until): (watch::Receiver<u64>, watch::Receiver<Instant>),
 ) -> Result<Actors, StartError> {
     clock::shift(settings.clock.offset_ms);
-    let disk = follower.records();
+    let disk = follower.metadata();
     let journal = follower.reader();
     let threads = Threads::absent();
     let identity = Identity::read(&*disk)?.ok_or(StorageError::Lost { what: "identity" })?;
@@ -65,7 +65,7 @@ pub(crate) fn actors(
     let disk_space = Arc::default();
     let observer_slot = ObserverSlot::default();
     let leader = Addr::new(channel(1).0);
-    let voter = Voter { own, record: VoterRecord::default(), is_confirmed: false };
+    let voter = Voter { own, durable: VoterState::default(), is_confirmed: false };
     let clock = links.region_clock(settings.leader.clock_skew_max);
     let wiring = Wiring {
         settings: &settings,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tombolo_settings::Settings;
 use tombolo_storage::disk::{Disk, RealDisk};
-use tombolo_storage::{Candidate, Lease, RecordDisk, StorageError};
+use tombolo_storage::{Candidate, Lease, MetadataDisk, StorageError};
 
 use super::retry_while_exhausted;
 use crate::error::StartError;
@@ -40,7 +40,7 @@ impl Storage {
     pub async fn leased(lease: Arc<Lease>) -> Result<Self, StorageError> {
         in_background(|| {
             Ok(Self {
-                disk: Arc::new(RecordDisk::open(&lease)?),
+                disk: Arc::new(MetadataDisk::open(&lease)?),
                 directory: Arc::clone(lease.directory()),
                 lease: Some(lease),
             })

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! CatalogOrder ─ proposals, reads ─▶ Driver ─ packets ─▶ Transport ═▶ peers
-//!      ▲                              │  └─ record ─▶ disk
+//!      ▲                              │  └─ state ─▶ disk
 //!      └─────────── status ◀──────────┴─ agreed changes ─▶ IntakeActor ─▶ LeaderActor
 //! ```
 
@@ -13,12 +13,12 @@ mod transport;
 use std::sync::Arc;
 
 use tokio::sync::{Mutex, mpsc};
-use tombolo_agreement::{Options, Packet, Proposal, RaftParticipant, Role, Status, VoterRecord};
+use tombolo_agreement::{Options, Packet, Proposal, RaftParticipant, Role, Status, VoterState};
 use tombolo_causality::{Partition, RegionId, ReplicaId};
 use tombolo_replication::space::SpaceId;
 use tombolo_settings::Settings;
 use tombolo_storage::disk::Disk;
-use tombolo_storage::{StorageError, voter_record, with_causes};
+use tombolo_storage::{StorageError, voter_state, with_causes};
 
 pub(crate) use self::driver::AgreementDriver;
 pub(crate) use self::member::LocalMember;
@@ -61,7 +61,7 @@ pub(crate) struct AgreementHandle {
 #[derive(Debug)]
 pub(crate) struct Voter {
     pub(crate) own: ReplicaId,
-    pub(crate) record: VoterRecord,
+    pub(crate) durable: VoterState,
     /// True if every member has confirmed the directory.
     pub(crate) is_confirmed: bool,
 }
@@ -70,7 +70,7 @@ impl AgreementHandle {
     /// Creates the handle and its driver. The caller runs the driver.
     pub(crate) fn new(
         settings: &Settings,
-        Voter { own, record, is_confirmed }: Voter,
+        Voter { own, durable, is_confirmed }: Voter,
         links: &Arc<Links>,
         disk: &Arc<dyn Disk>,
     ) -> Result<(Arc<Self>, AgreementDriver), StartError> {
@@ -87,7 +87,7 @@ impl AgreementHandle {
             recovery_term: u32::try_from(wall_ms() / 60_000).unwrap_or_default(),
             is_confirmed,
         };
-        let first = Arc::new(Status { term: record.term, ..Status::default() });
+        let first = Arc::new(Status { term: durable.term, ..Status::default() });
         let (publish, status) = watch::channel(first);
         let (inputs, receiver) = mpsc::channel(INPUTS_MAX);
         let transport = Transport::new(settings, own, links, status.clone(), inputs.clone());
@@ -99,7 +99,7 @@ impl AgreementHandle {
             reads: watch::Sender::new(0),
         });
         let driver = AgreementDriver {
-            node: RaftParticipant::new(options, record)?,
+            node: RaftParticipant::new(options, durable)?,
             agreement: Arc::clone(&agreement),
             inputs: receiver,
             publish,
@@ -153,15 +153,15 @@ impl AgreementHandle {
     }
 }
 
-/// Reads the voter's record. A damaged one counts as lost: the region rejoins under a new id.
-pub(crate) fn read_record(disk: &dyn Disk) -> Result<VoterRecord, StorageError> {
-    match voter_record::read(disk) {
+/// Reads the voter's state. A damaged one counts as lost: the region rejoins under a new id.
+pub(crate) fn read_voter_state(disk: &dyn Disk) -> Result<VoterState, StorageError> {
+    match voter_state::read(disk) {
         Err(error) if error.is_damage() => {
             tracing::warn!(
                 error = with_causes(&error),
                 "the Raft state file is corrupt; rejoining under a new voter id"
             );
-            Ok(VoterRecord::default())
+            Ok(VoterState::default())
         }
         read => read,
     }

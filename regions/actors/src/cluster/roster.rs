@@ -16,7 +16,7 @@ use tombolo_replication::space::placement::{NodeLeases, Placement, Standing};
 use tombolo_replication::space::{CopyReport, CopyStatus, SpaceId};
 use tombolo_settings::Settings;
 use tombolo_storage::database::DatabaseError;
-use tombolo_storage::{NodeRecord, NodeSpaces};
+use tombolo_storage::{NodeEntry, NodeSpaces};
 
 use self::candidacy::{Candidacy, LeaseKey, settling_time};
 use crate::status::spaces::KnownSpaces;
@@ -29,12 +29,12 @@ const CONNECTIONS_PER_FOLLOWER: usize = 10;
 pub(crate) struct KnownNodes {
     /// The id in the lease, or 0.
     pub(crate) holder: u64,
-    pub(crate) nodes: Vec<Arc<NodeRecord>>,
+    pub(crate) nodes: Vec<Arc<NodeEntry>>,
     pub(crate) outage: Option<DatabaseError>,
 }
 
 impl KnownNodes {
-    pub(crate) fn next(&self, holder: u64, others: Vec<NodeRecord>) -> Self {
+    pub(crate) fn next(&self, holder: u64, others: Vec<NodeEntry>) -> Self {
         let mut next =
             Self { holder, nodes: others.into_iter().map(Arc::new).collect(), outage: None };
         if holder == self.holder && next.holder().is_none() {
@@ -44,7 +44,7 @@ impl KnownNodes {
         next
     }
 
-    pub(crate) fn holder(&self) -> Option<&Arc<NodeRecord>> {
+    pub(crate) fn holder(&self) -> Option<&Arc<NodeEntry>> {
         self.nodes.iter().find(|node| node.id == self.holder)
     }
 }
@@ -65,8 +65,8 @@ pub(crate) struct Roster {
 #[derive(Debug, Default)]
 struct RosterState {
     candidacies: BTreeMap<LeaseKey, Candidacy>,
-    own: NodeRecord,
-    others: Vec<Arc<NodeRecord>>,
+    own: NodeEntry,
+    others: Vec<Arc<NodeEntry>>,
     /// The id in the lease of `default`.
     default_holder: u64,
     /// The time since which every look at the registry has succeeded.
@@ -103,7 +103,7 @@ impl Roster {
     }
 
     /// Adds the spaces to this node's entry.
-    pub(crate) fn complete(&self, own: NodeRecord, spaces: &KnownSpaces) -> NodeRecord {
+    pub(crate) fn complete(&self, own: NodeEntry, spaces: &KnownSpaces) -> NodeEntry {
         let state = &mut *self.state.lock();
         let is_dropped =
             |id| spaces.list.iter().any(|list| list.get(id).is_some_and(|space| space.is_dropped));
@@ -116,7 +116,7 @@ impl Roster {
             leases: state.candidacies.values().map(Candidacy::announced).collect(),
             reports: spaces.own.values().map(Into::into).collect(),
         };
-        state.own = NodeRecord { spaces: Some(spaces), ..own };
+        state.own = NodeEntry { spaces: Some(spaces), ..own };
         state.own.clone()
     }
 
@@ -124,7 +124,7 @@ impl Roster {
     pub(crate) fn learn(
         &self,
         default_holder: u64,
-        others: Vec<Arc<NodeRecord>>,
+        others: Vec<Arc<NodeEntry>>,
     ) -> BTreeMap<String, Vec<CopyReport>> {
         let mut state = self.state.lock();
         state.up_since.get_or_insert_with(Instant::now);
@@ -216,7 +216,7 @@ impl RosterState {
     }
 }
 
-fn order(node: &NodeRecord) -> (&str, &str) {
+fn order(node: &NodeEntry) -> (&str, &str) {
     (&node.name, &node.api)
 }
 

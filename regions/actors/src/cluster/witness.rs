@@ -1,6 +1,6 @@
 //! A witness is a region that votes and holds no data.
 //!
-//! Its directory has an identity and a voter's record. It admits every region of its cluster, because it
+//! Its directory has an identity and a voter's state. It admits every region of its cluster, because it
 //! keeps no list of members.
 
 use std::net::SocketAddr;
@@ -10,11 +10,11 @@ use tokio::task::AbortHandle;
 use tombolo_causality::ReplicaId;
 use tombolo_settings::Settings;
 use tombolo_storage::disk::{Disk, RealDisk};
-use tombolo_storage::{Identity, Lease, RecordDisk};
+use tombolo_storage::{Identity, Lease, MetadataDisk};
 use tombolo_tls::Tls;
 
 use crate::cluster::admission::{AdmittedPeer, PeerAdmission, PeerService};
-use crate::cluster::agreement::{AgreementHandle, AgreementReport, Voter, read_record};
+use crate::cluster::agreement::{AgreementHandle, AgreementReport, Voter, read_voter_state};
 use crate::error::StartError;
 use crate::host::data_directory::{check_owner, new_incarnation};
 use crate::host::port::ReplicationPort;
@@ -54,7 +54,7 @@ impl Witness {
         port: &ReplicationPort,
     ) -> Result<Self, StartError> {
         let held = Arc::clone(lease);
-        let disk = in_background(move || Ok(RecordDisk::open(&held)?)).await?;
+        let disk = in_background(move || Ok(MetadataDisk::open(&held)?)).await?;
         let disk: Arc<dyn Disk> = Arc::new(disk);
         Self::open(&disk, Some(Arc::clone(lease)), settings, tls, port)
     }
@@ -74,7 +74,7 @@ impl Witness {
         port: &ReplicationPort,
     ) -> Result<Self, StartError> {
         let own = identify(&**disk, settings)?;
-        let voter = Voter { own, record: read_record(&**disk)?, is_confirmed: false };
+        let voter = Voter { own, durable: read_voter_state(&**disk)?, is_confirmed: false };
         let links = Arc::new(
             Links::new(own.region, tls.clone()).in_space(settings).with_lease(lease.clone()),
         );

@@ -72,7 +72,7 @@ pub enum StartError {
         /// The directory of its empty copy.
         directory: std::path::PathBuf,
     },
-    /// The voter's record cannot be used.
+    /// The voter's state cannot be used.
     #[error(transparent)]
     Agreement(#[from] tombolo_agreement::AgreementError),
     /// A thread could not be started or has ended.

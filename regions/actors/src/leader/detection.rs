@@ -1,6 +1,6 @@
 //! The materializer's thread also runs the detector of anomalies, so that the leader never looks for them.
 //!
-//! A commit with notes wakes it. It also runs before each layer is stored, because no replay repeats the notes afterwards.
+//! A commit with signs wakes it. It also runs before each layer is stored, because no replay repeats the signs afterwards.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use tombolo_storage::{CommitGroup, Detector};
 use super::CommitListener;
 use crate::status::region_clock::RegionClock;
 
-/// The time for which notes gather. A hot counter has some in each commit.
+/// The time for which signs gather. A hot counter has some in each commit.
 const GATHERING: Duration = Duration::from_millis(250);
 
 /// The detector, and the signal that it has work.
@@ -29,7 +29,7 @@ struct NoteSignal(Notify);
 
 impl CommitListener for NoteSignal {
     fn committed(&self, group: &CommitGroup) {
-        if group.has_notes() {
+        if group.has_signs() {
             self.0.notify_one();
         }
     }

@@ -1,4 +1,4 @@
-//! Services that keep notes about items must learn of every commit. The leader tells them all alike, and knows none.
+//! Services that keep state about items must learn of every commit. The leader tells them all alike, and knows none.
 //!
 //! ```text
 //! sync ─▶ publishing(the view changes) ─▶ replies to the writers ─▶ committed
@@ -30,7 +30,7 @@ pub trait CommitListener: Debug + Send + Sync {
     /// Learns of the catalog with which the leader starts.
     fn begin(&self, _catalog: &Arc<Catalog>, _context: &CommitContext) {}
 
-    /// Makes a durable group visible, by one call of `publish`. A listener whose notes must always match the view
+    /// Makes a durable group visible, by one call of `publish`. A listener whose state must always match the view
     /// holds their lock meanwhile.
     fn publishing(
         &self,

@@ -20,7 +20,7 @@ use tombolo_replication::scheduler::{Sender, Ticket};
 use tombolo_replication::tentative::CommitPoint;
 use tombolo_replication::{Catalog, ItemKey, Key, TableDefinition};
 use tombolo_storage::{
-    ChangeNote, Found, ItemLookup, KeyRange, Needed, Overlay, Prefetched, StorageError, View,
+    ChangeAnnotation, Found, ItemLookup, KeyRange, Needed, Overlay, Prefetched, StorageError, View,
 };
 
 use super::commands::States;
@@ -317,21 +317,21 @@ impl LeaderTable<'_> {
         Ok(self.leader.overlay.may_have_changed(&self.scope.table.id, &range, &view.0)?)
     }
 
-    /// Runs `write`, and gives its change a note for the region's listener.
-    pub fn with_note<T>(
+    /// Runs `write`, and gives its change an annotation for the region's listener.
+    pub fn with_annotation<T>(
         &mut self,
-        note: Option<ChangeNote>,
+        annotation: Option<ChangeAnnotation>,
         write: impl FnOnce(&mut Self) -> T,
     ) -> T {
-        self.leader.overlay.set_note(note);
+        self.leader.overlay.set_annotation(annotation);
         let written = write(self);
-        self.leader.overlay.set_note(None);
+        self.leader.overlay.set_annotation(None);
         written
     }
 
-    /// Hands the region's listener a note without a change, after those of the earlier changes.
-    pub fn report_note(&mut self, note: ChangeNote) {
-        self.leader.overlay.report_note(note);
+    /// Hands the region's listener an annotation without a change, after those of the earlier changes.
+    pub fn report_annotation(&mut self, annotation: ChangeAnnotation) {
+        self.leader.overlay.report_annotation(annotation);
     }
 
     /// Writes distinct items as one change, or not at all. It does not delete expired items first.

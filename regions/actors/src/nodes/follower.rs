@@ -107,8 +107,8 @@ impl Nodes {
                 return Ok(());
             }
             // The tokens come first, so that no stream sends what was written after its token's revocation.
-            if news.has_new_records {
-                actors.tokens.replace(&token_file::read(&*follower.records())?);
+            if news.has_new_metadata {
+                actors.tokens.replace(&token_file::read(&*follower.metadata())?);
             }
             if news.has_new_view {
                 actors.views.store(follower.views().load_full());

@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 use tombolo_protocol::Preamble;
-use tombolo_storage::NodeRecord;
+use tombolo_storage::NodeEntry;
 
 use super::Nodes;
 use crate::host::port::{Arrival, Taker};
@@ -62,7 +62,7 @@ impl Nodes {
     /// Connects to one listener of the holder. Returns the holder's id and the connection.
     pub async fn connect_to_holder(
         &self,
-        listener: fn(&NodeRecord) -> Option<&str>,
+        listener: fn(&NodeEntry) -> Option<&str>,
     ) -> io::Result<(u64, TcpStream)> {
         let absent = || io::Error::other("no reachable node holds the lease");
         // A holder on another machine may announce a loopback address that is this node's too.

@@ -3,7 +3,7 @@
 use futures_util::future::join_all;
 use tombolo_replication::space::{CopyState, Outside, Space, SpaceCopy, SpaceId, Spaces};
 use tombolo_settings::SpaceIdentity;
-use tombolo_storage::RecordDisk;
+use tombolo_storage::MetadataDisk;
 use tombolo_storage::database::{Database as _, MemoryDatabase};
 use tombolo_tls::Tls;
 
@@ -34,7 +34,7 @@ fn process(name: &str, schemas: &[Arc<MemoryDatabase>]) -> Vec<Nodes> {
                 is_dropped: false,
             });
         }
-        let node = Node::new(schema.clone(), Arc::new(RecordDisk::default()), &settings).unwrap();
+        let node = Node::new(schema.clone(), Arc::new(MetadataDisk::default()), &settings).unwrap();
         parts.push(Nodes::new(node, process.clone(), settings.clone()).unwrap());
     }
     process.spaces.update(|known| known.list = Some(Arc::new(list)));

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use tokio::time::{Instant, sleep, timeout};
 use tombolo_replication::access::TokenSet;
 use tombolo_storage::database::Database;
-use tombolo_storage::{RecordDisk, StorageError, token_file, with_causes};
+use tombolo_storage::{MetadataDisk, StorageError, token_file, with_causes};
 
 use super::Nodes;
 use crate::access::cluster_tokens::TokenCopy;
@@ -27,14 +27,14 @@ const UNSERVED_MAX: Duration = Duration::from_secs(30);
 /// The tokens as they were last read.
 #[derive(Clone, Default)]
 struct StoredTokens {
-    records: RecordDisk,
+    metadata: MetadataDisk,
     set: Arc<TokenSet>,
     is_complete: bool,
 }
 
 impl StoredTokens {
     fn read(mut self, database: &dyn Database) -> Result<Self, StorageError> {
-        if let Some(mut file) = token_file::follow(&self.records, database)? {
+        if let Some(mut file) = token_file::follow(&self.metadata, database)? {
             // A database that was set back must not undo a revocation.
             file.tokens.extend(self.set.iter().filter(|token| token.issued.is_none()).cloned());
             self.set =

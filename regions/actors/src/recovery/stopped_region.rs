@@ -75,7 +75,7 @@ impl StoppedRegion {
             return Ok(None);
         };
         follower.read_to_end()?;
-        let files = follower.records();
+        let files = follower.metadata();
         let Some(identity) = Identity::read(&*files)? else { return Ok(None) };
         check_owner(&identity, settings)?;
         let view = follower.views().load_full();

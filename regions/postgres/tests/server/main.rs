@@ -12,7 +12,7 @@ use tombolo_harness::postgres::Server;
 use tombolo_postgres::Postgres;
 use tombolo_settings::Settings;
 use tombolo_storage::database::{
-    Area, Database as _, DatabaseError, DatabaseReader as _, Fence, LeaseRecord, Selection,
+    Area, Database as _, DatabaseError, DatabaseReader as _, Fence, Selection, StoredLease,
     WriteSet, contract,
 };
 use tombolo_tls::{Authority, Validity};
@@ -30,11 +30,11 @@ fn settings(url: &str) -> Settings {
 /// Connects, and takes the lease.
 fn holder(settings: &Settings) -> Postgres {
     let database = Postgres::new(settings).unwrap();
-    database.transfer(LeaseRecord::default(), FENCE.holder).unwrap();
+    database.transfer(StoredLease::default(), FENCE.holder).unwrap();
     database
 }
 
-fn connect(settings: &Settings) -> Result<LeaseRecord, DatabaseError> {
+fn connect(settings: &Settings) -> Result<StoredLease, DatabaseError> {
     Postgres::new(settings)?.lease()
 }
 
@@ -86,7 +86,7 @@ fn racing_nodes_create_one_schema_for_each_region_and_refuse_a_newer_one() {
         other.region.name = format!("{region:r>24}").parse().unwrap();
         holder(&other);
     }
-    assert_eq!(connect(&own), Ok(LeaseRecord::default()));
+    assert_eq!(connect(&own), Ok(StoredLease::default()));
     server.query("UPDATE tombolo_tombolo_a.version SET version = 2").unwrap();
     assert_refused(&own, "has version 2");
 }

@@ -37,7 +37,7 @@ pub(super) use self::part::PartMessage;
 pub(super) use self::table_entries::TableEntries;
 use super::call::Routing;
 use super::data_types::{KeyWriter, TypeSteps};
-use super::decider::{self, Attempt, KeyedRequest};
+use super::decider::{self, KeyedRequest, WriteAttempt};
 use super::folds::resolve_written;
 use super::forwarding::{PeerReply, misdirected};
 use super::{Client, ClientContext, check_entry_count};
@@ -240,14 +240,14 @@ impl Client<'_> {
         mut self,
         part: &BatchPart<'_>,
         options: &WriteOptions,
-        attempt: Option<&Attempt<'_>>,
+        attempt: Option<&WriteAttempt<'_>>,
         deadline: Instant,
     ) -> Result<PartOutcome, RequestError> {
         let BatchPart { route, writes, .. } = part;
         let typed = || ItemRequest::Batch { writes: writes.to_vec(), options: *options };
         // An earlier attempt has passed the part on whole if it did not know its table yet. Only a patch waits
         // for its table before it gets here; a put or a delete does not.
-        let is_passed_on = attempt.is_some_and(Attempt::has_peer);
+        let is_passed_on = attempt.is_some_and(WriteAttempt::has_peer);
         let key_writer = match *route {
             PartRoute::ByKey(key_writer) if key_writer.routes_each_entry() && !is_passed_on => {
                 Some(key_writer)

@@ -13,7 +13,7 @@ use tombolo_replication::leader::WriteRefusal;
 use tombolo_replication::request::Guarantees;
 use tombolo_replication::{TableDefinition, TableId};
 
-use super::decider::Attempt;
+use super::decider::WriteAttempt;
 use super::forwarding::PeerReply;
 use super::{ClientContext, HttpForm};
 use crate::region::Region;
@@ -26,7 +26,7 @@ pub(super) struct ClientCall<'a> {
     pub(super) typed: Option<&'a dyn Fn() -> ItemRequest>,
     pub(super) http: Option<&'a dyn HttpForm>,
     /// Set for a keyed write that comes from its client.
-    pub(super) attempt: Option<&'a Attempt<'a>>,
+    pub(super) attempt: Option<&'a WriteAttempt<'a>>,
 }
 
 /// A local result, or the reply of another region.

@@ -28,7 +28,7 @@ use super::forwarding::{ForwardOutcome, PeerReply, misdirected};
 use super::{Client, data_types};
 
 /// One attempt of a keyed write, or of a part of a keyed batch.
-pub(super) struct Attempt<'a> {
+pub(super) struct WriteAttempt<'a> {
     request: KeyedRequest<'a>,
     notes: KeyedAttempt<'a>,
 }
@@ -42,7 +42,7 @@ pub(super) enum Passed {
     Declined,
 }
 
-impl Attempt<'_> {
+impl WriteAttempt<'_> {
     /// Returns true if an earlier attempt may have reached a peer.
     pub(super) fn has_peer(&self) -> bool {
         self.notes.peer().is_some()
@@ -50,7 +50,7 @@ impl Attempt<'_> {
 }
 
 /// Ends `attempt` once its call has a result.
-pub(super) fn finish(attempt: Option<&Attempt<'_>>) {
+pub(super) fn finish(attempt: Option<&WriteAttempt<'_>>) {
     if let Some(attempt) = attempt {
         attempt.notes.finish();
     }
@@ -63,7 +63,7 @@ impl<'a> Client<'a> {
     pub(super) fn begin_attempt<'r>(
         &self,
         request: Option<KeyedRequest<'r>>,
-    ) -> Result<Option<Attempt<'r>>, SubmitError>
+    ) -> Result<Option<WriteAttempt<'r>>, SubmitError>
     where
         'a: 'r,
     {
@@ -77,7 +77,7 @@ impl<'a> Client<'a> {
             notes.finish();
             return Err(SubmitError::Leaving);
         }
-        Ok(Some(Attempt { request, notes }))
+        Ok(Some(WriteAttempt { request, notes }))
     }
 
     /// If the caller only asks for this region's own keys, refuses a request unless one of its `parts` has been here.
@@ -102,7 +102,7 @@ impl<'a> Client<'a> {
 
 impl<'a> ClientCall<'a> {
     /// Returns the call's attempt if any region could decide `write`, as far as this one knows.
-    pub(super) fn attempt_to_route(&mut self, write: &ItemWrite) -> Option<&'a Attempt<'a>> {
+    pub(super) fn attempt_to_route(&mut self, write: &ItemWrite) -> Option<&'a WriteAttempt<'a>> {
         let is_alone = matches!(self.attempt?.request, KeyedRequest::Change(_));
         let view = self.region.data().borrow_view();
         let table = view.catalog().by_name(&write.table);
@@ -118,7 +118,7 @@ impl<'a> ClientCall<'a> {
     }
 
     /// Returns true if an earlier attempt may be in another region, which then waits for the session.
-    pub(super) fn has_other_decider(&self, attempt: &Attempt<'_>) -> bool {
+    pub(super) fn has_other_decider(&self, attempt: &WriteAttempt<'_>) -> bool {
         self.context.earlier_attempt.is_some() || attempt.has_peer()
     }
 
@@ -154,7 +154,7 @@ impl<'a> ClientCall<'a> {
         home: RegionId,
         peer_wait: Duration,
     ) -> Result<ForwardOutcome, RequestError> {
-        let Some(Attempt { notes, .. }) = self.attempt else {
+        let Some(WriteAttempt { notes, .. }) = self.attempt else {
             return self.forward(home, peer_wait).await;
         };
         // A former home stays the decider until the new one has taken an attempt.
@@ -170,12 +170,12 @@ impl<'a> ClientCall<'a> {
     }
 
     /// Makes this region the decider of `attempt`. Returns false, and changes nothing, if a peer may be.
-    pub(super) fn choose_here(&self, attempt: &Attempt<'_>) -> bool {
+    pub(super) fn choose_here(&self, attempt: &WriteAttempt<'_>) -> bool {
         self.context.earlier_attempt.is_none() && attempt.notes.choose_here()
     }
 
     /// Returns the peer that decides `attempt`. Without one, this region is the decider from now on.
-    pub(super) fn choose_peer(&self, attempt: &Attempt<'_>) -> Option<RegionId> {
+    pub(super) fn choose_peer(&self, attempt: &WriteAttempt<'_>) -> Option<RegionId> {
         if self.context.earlier_attempt.is_some() {
             return self.context.earlier_attempt;
         }
@@ -196,7 +196,7 @@ impl<'a> ClientCall<'a> {
     /// Returns the reply of `decider`, or `None` if this region can repeat its answer.
     pub(super) async fn follow(
         &self,
-        attempt: &Attempt<'_>,
+        attempt: &WriteAttempt<'_>,
         decider: RegionId,
     ) -> Result<Option<PeerReply>, RequestError> {
         if attempt.request.recorded(self.region, self.context).await? == Recorded::All {
@@ -214,7 +214,7 @@ impl<'a> ClientCall<'a> {
     /// Forwards the call once its note is durable. Returns `None` if `peer` has not taken it.
     async fn send_noted(
         &self,
-        attempt: &Attempt<'_>,
+        attempt: &WriteAttempt<'_>,
         peer: RegionId,
         peer_wait: Duration,
     ) -> Result<Option<PeerReply>, RequestError> {

@@ -1,4 +1,4 @@
-//! The leader, the balancer and borrowing clients share these notes about bounded counters.
+//! The leader, the balancer and borrowing clients share this state about bounded counters.
 //!
 //! None of them is durable. A sweep over the tables finds after a restart what they held.
 

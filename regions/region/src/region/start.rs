@@ -24,15 +24,15 @@ use crate::redis_stranded;
 use crate::resolvers::Resolvers;
 use crate::texts::{TextStatus, Texts};
 
-/// The notes that the services keep about commits. They exist before the leader does, so they miss none.
+/// The state that each service keeps about commits. It exists before the leader does, so it misses none.
 #[derive(Default)]
-struct Notes {
+struct ServiceStates {
     redis: Arc<RedisUsage>,
     texts: Arc<TextStatus>,
     escrow: Arc<EscrowStatus>,
 }
 
-impl Notes {
+impl ServiceStates {
     fn listeners(&self) -> Vec<Arc<dyn CommitListener>> {
         vec![self.redis.clone(), self.texts.clone(), self.escrow.clone()]
     }
@@ -76,15 +76,15 @@ impl Region {
         engine: Arc<dyn Engine>,
     ) -> LocalBoxFuture<'static, Result<Self, StartError>> {
         Box::pin(async {
-            let notes = Notes::default();
+            let states = ServiceStates::default();
             let start = Actors::start(
                 storage,
                 process,
                 settings,
-                notes.listeners(),
+                states.listeners(),
                 redis_stranded::restrict,
             );
-            let region = Self::assemble(Arc::new(start.await?), notes, engine);
+            let region = Self::assemble(Arc::new(start.await?), states, engine);
             region.0.escrow.start();
             region.0.redis_cache.start();
             region.0.actors.finish_start().await;
@@ -126,7 +126,7 @@ impl Region {
         serve: impl Fn(Self) -> T,
     ) -> Infallible {
         let serve = |actors| {
-            let region = Self::assemble(actors, Notes::default(), Arc::clone(&engine));
+            let region = Self::assemble(actors, ServiceStates::default(), Arc::clone(&engine));
             let region = region.with_text(Arc::clone(&text_engine));
             (serve(region.clone()), region)
         };
@@ -145,13 +145,13 @@ impl Region {
     }
 
     /// Builds the services on `actors`, and starts no task.
-    fn assemble(actors: Arc<Actors>, notes: Notes, engine: Arc<dyn Engine>) -> Self {
+    fn assemble(actors: Arc<Actors>, states: ServiceStates, engine: Arc<dyn Engine>) -> Self {
         let shares = actors.settings().memory_shares();
-        let texts = Arc::new(Texts::new(Arc::clone(&actors), notes.texts));
+        let texts = Arc::new(Texts::new(Arc::clone(&actors), states.texts));
         let folding = Folding::new(engine, shares.cache_bytes);
         Self(Arc::new(RegionParts {
-            escrow: Arc::new(Escrow { actors: Arc::clone(&actors), status: notes.escrow }),
-            redis_cache: Arc::new(RedisCache { actors: Arc::clone(&actors), usage: notes.redis }),
+            escrow: Arc::new(Escrow { actors: Arc::clone(&actors), status: states.escrow }),
+            redis_cache: Arc::new(RedisCache { actors: Arc::clone(&actors), usage: states.redis }),
             resolvers: Resolvers {
                 actors: Arc::clone(&actors),
                 folding,

@@ -1,6 +1,6 @@
 //! The leader tells watchers and the compactor which texts have changed.
 //!
-//! These notes are not durable. A sweep over the tables finds after a restart what they held.
+//! This state is not durable. A sweep over the tables finds after a restart what it held.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,10 +16,10 @@ use tombolo_storage::CommitGroup;
 pub(crate) const WAITING_TEXTS_MAX: usize = 65_536;
 
 #[derive(Debug, Default)]
-pub(crate) struct TextStatus(Mutex<Notes>);
+pub(crate) struct TextStatus(Mutex<TextChanges>);
 
 #[derive(Debug, Default)]
-struct Notes {
+struct TextChanges {
     changed: BTreeSet<ItemKey>,
     watchers: BTreeMap<ItemKey, Vec<Arc<Notify>>>,
 }
@@ -41,26 +41,26 @@ impl CommitListener for TextStatus {
 impl TextStatus {
     fn mark_changed(&self, items: impl IntoIterator<Item = ItemKey>) {
         for item in items {
-            let mut notes = self.notes();
-            notes.watchers.get(&item).into_iter().flatten().for_each(|it| it.notify_one());
-            if notes.changed.len() < WAITING_TEXTS_MAX {
-                notes.changed.insert(item);
+            let mut changes = self.changes();
+            changes.watchers.get(&item).into_iter().flatten().for_each(|it| it.notify_one());
+            if changes.changed.len() < WAITING_TEXTS_MAX {
+                changes.changed.insert(item);
             }
         }
     }
 
     /// Returns the texts that have changed since the last call. A full set may lack some.
     pub(crate) fn take_changed(&self) -> BTreeSet<ItemKey> {
-        core::mem::take(&mut self.notes().changed)
+        core::mem::take(&mut self.changes().changed)
     }
 
     pub(crate) fn watch(self: &Arc<Self>, item: &ItemKey) -> TextWatch {
         let changed = Arc::default();
-        self.notes().watchers.entry(item.clone()).or_default().push(Arc::clone(&changed));
+        self.changes().watchers.entry(item.clone()).or_default().push(Arc::clone(&changed));
         TextWatch { status: Arc::clone(self), item: item.clone(), changed }
     }
 
-    fn notes(&self) -> MutexGuard<'_, Notes> {
+    fn changes(&self) -> MutexGuard<'_, TextChanges> {
         self.0.lock()
     }
 }
@@ -74,11 +74,11 @@ impl TextWatch {
 
 impl Drop for TextWatch {
     fn drop(&mut self) {
-        let mut notes = self.status.notes();
-        let Some(watchers) = notes.watchers.get_mut(&self.item) else { return };
+        let mut changes = self.status.changes();
+        let Some(watchers) = changes.watchers.get_mut(&self.item) else { return };
         watchers.retain(|it| !Arc::ptr_eq(it, &self.changed));
         if watchers.is_empty() {
-            notes.watchers.remove(&self.item);
+            changes.watchers.remove(&self.item);
         }
     }
 }
@@ -103,6 +103,6 @@ mod tests {
         assert_eq!(watch.changed().now_or_never(), Some(()));
         assert_eq!(status.take_changed().len(), WAITING_TEXTS_MAX);
         drop(watch);
-        assert!(status.notes().watchers.is_empty());
+        assert!(status.changes().watchers.is_empty());
     }
 }

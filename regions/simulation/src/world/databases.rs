@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tombolo_causality::VersionVector;
 use tombolo_storage::database::{Database as _, DatabaseError, MemoryDatabase};
 use tombolo_storage::{
-    Candidate, Follower, Identity, LeaseOptions, OpenMode, RecordDisk, StorageError, Store,
+    Candidate, Follower, Identity, LeaseOptions, MetadataDisk, OpenMode, StorageError, Store,
     StoreOptions, with_causes,
 };
 
@@ -164,9 +164,9 @@ pub(super) fn stored_vector(
     let copy = Arc::new(database.copy());
     let timing = LeaseOptions { duration: Duration::from_secs(1), now, pause: |_, _| {} };
     copy.transfer(copy.lease()?, 0)?;
-    let lease = Candidate::new(copy, Arc::new(RecordDisk::default()), timing)?.poll(1)?;
+    let lease = Candidate::new(copy, Arc::new(MetadataDisk::default()), timing)?.poll(1)?;
     let lease = lease.ok_or(DatabaseError::Fenced)?;
-    let records = RecordDisk::open(&lease)?;
-    let mode = Identity::read(&records)?.map_or(OpenMode::Create, |_| OpenMode::Existing);
-    Ok(Store::open_leased(&lease, &records, mode, options)?.overlay.position().streams.vector())
+    let metadata = MetadataDisk::open(&lease)?;
+    let mode = Identity::read(&metadata)?.map_or(OpenMode::Create, |_| OpenMode::Existing);
+    Ok(Store::open_leased(&lease, &metadata, mode, options)?.overlay.position().streams.vector())
 }

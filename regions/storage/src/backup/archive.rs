@@ -35,7 +35,7 @@ use self::piece::{PieceHash, PieceHeader, PieceWriter};
 pub use self::replay::{ArchiveReplay, ReplayError, Replayed};
 use crate::disk::Disk;
 use crate::journal::{JournalPosition, JournalReader, ReadError};
-use crate::records::small_file;
+use crate::metadata::small_file;
 use crate::{StorageError, View};
 
 /// The start of the names of an archive's files.

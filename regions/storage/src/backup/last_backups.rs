@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use tombolo_replication::space::Residency;
 
 use crate::disk::Disk;
-use crate::records::small_file;
+use crate::metadata::small_file;
 
 const FILE: &str = "last_backups";
 const HEAD: &str = "format = 1\n";

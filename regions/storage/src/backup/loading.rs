@@ -18,9 +18,9 @@ use crate::disk::Disk;
 use crate::journal::RemoteJournal;
 use crate::keys::byte_range::ByteRange;
 use crate::layer::{Layer, weight};
-use crate::records::{small_file, token_file};
+use crate::metadata::{small_file, token_file};
 use crate::state::{RemoteState, StateCheckpoint, StateStore as _};
-use crate::{Identity, Lease, OpenMode, RecordDisk, StorageError, Store, StoreOptions, View};
+use crate::{Identity, Lease, MetadataDisk, OpenMode, StorageError, Store, StoreOptions, View};
 
 /// Copies `restored`, the directory that a restore of `manifest` has made, into the empty database of `lease`.
 pub fn load(
@@ -29,30 +29,32 @@ pub fn load(
     lease: &Arc<Lease>,
     options: &StoreOptions,
 ) -> Result<(), RestoreError> {
-    let records = RecordDisk::open(lease).map_err(StorageError::from)?;
-    if Identity::read(&records)?.is_some()
-        && !is_half_restored(&records).map_err(StorageError::Disk)?
+    let metadata = MetadataDisk::open(lease).map_err(StorageError::from)?;
+    if Identity::read(&metadata)?.is_some()
+        && !is_half_restored(&metadata).map_err(StorageError::Disk)?
     {
         return Err(RestoreError::DatabaseInUse);
     }
     let source = Store::open(restored, OpenMode::Existing, options)?;
     let view = source.overlay.views().load_full();
     RemoteJournal::create(lease, &encode_position(view.position()).map_err(StorageError::from)?)?;
-    small_file::replace(&records, MARKER, b"").map_err(StorageError::Disk)?;
+    small_file::replace(&metadata, MARKER, b"").map_err(StorageError::Disk)?;
     clear_state(lease)?;
     let collections = CollectionCache::disabled(options.overlay.page_bytes);
     let state = RemoteState::open(lease, &Arc::default(), CHUNK_BYTES, &collections)?;
     copy_state(&view, source.overlay.committed(), state, options.requests)?;
     // The check below loads the large items again, so free those of the source.
     drop((view, source));
-    token_file::write(&records, &token_file::read(&**restored)?)?;
-    Identity::read(&**restored)?.ok_or(StorageError::Lost { what: "identity" })?.write(&records)?;
-    // Without its records, the store opens despite the marker.
-    let copy = Store::open_leased(lease, &RecordDisk::default(), OpenMode::Existing, options)?;
+    token_file::write(&metadata, &token_file::read(&**restored)?)?;
+    Identity::read(&**restored)?
+        .ok_or(StorageError::Lost { what: "identity" })?
+        .write(&metadata)?;
+    // Without its metadata, the store opens despite the marker.
+    let copy = Store::open_leased(lease, &MetadataDisk::default(), OpenMode::Existing, options)?;
     if copy.overlay.views().load().digest(None)? != (manifest.digest, manifest.items) {
         return Err(RestoreError::ContentMismatch);
     }
-    Ok(small_file::remove(&records, MARKER).map_err(StorageError::Disk)?)
+    Ok(small_file::remove(&metadata, MARKER).map_err(StorageError::Disk)?)
 }
 
 /// Removes what an unfinished restore has left.

@@ -11,7 +11,7 @@ use tombolo_replication::Digest;
 
 use super::BackupWriteError;
 use crate::disk::{Disk, DiskFile};
-use crate::records::small_file;
+use crate::metadata::small_file;
 
 pub(super) const FILE: &str = "manifest";
 const FORMAT: u32 = 1;

@@ -15,7 +15,7 @@ use tombolo_replication::space::Residency;
 
 use super::BackupManifest;
 use crate::disk::Disk;
-use crate::records::small_file;
+use crate::metadata::small_file;
 
 pub(super) const FILE: &str = "placement";
 const HEAD: &str = "format = 1\n";

@@ -27,7 +27,7 @@ use crate::disk::{
     AtPath as _, CopyOnWriteDisk, Disk, DiskFile, DiskOpenError, LOCK_NAME, RealDisk, SPACE_FOLDERS,
 };
 use crate::journal::{Journal, OpenError, segment};
-use crate::records::{identity, small_file, token_file};
+use crate::metadata::{identity, small_file, token_file};
 use crate::state::{FILE, OpenMode, StateDatabase};
 use crate::{Identity, StorageError, Store, StoreOptions};
 

@@ -15,7 +15,7 @@ use crate::disk::exhausted::is_full;
 use crate::disk::{
     DiskOpenError, LOCK_NAME, RealDisk, SPACE_FOLDERS, create_directory, sync_parent,
 };
-use crate::records::token_file;
+use crate::metadata::token_file;
 use crate::state;
 
 /// A new or empty directory for one backup.

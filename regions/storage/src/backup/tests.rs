@@ -183,7 +183,7 @@ fn a_restored_set_of_tokens_is_outdated_even_if_it_is_empty() {
     let (backup, _, _) = backup();
     let to = tempfile::tempdir().unwrap();
     restore(backup.path(), to.path(), &same_region()).unwrap();
-    let file = crate::records::token_file::read_backup(to.path()).unwrap();
+    let file = crate::metadata::token_file::read_backup(to.path()).unwrap();
     assert!(file.is_outdated && file.tokens.is_empty());
 }
 

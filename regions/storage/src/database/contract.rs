@@ -7,7 +7,7 @@ use std::sync::mpsc;
 use std::thread;
 
 use super::{
-    Area, Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, Page, Selection,
+    Area, Database, DatabaseError, DatabaseReader, Fence, KeyValue, Page, Selection, StoredLease,
     WriteSet,
 };
 
@@ -113,18 +113,18 @@ fn race(
 }
 
 fn lease(database: &dyn Database) -> Outcome {
-    ensure(database.lease()? == LeaseRecord::default(), "a new region's lease is free")?;
+    ensure(database.lease()? == StoredLease::default(), "a new region's lease is free")?;
     for area in Area::ALL {
         ensure(all(database, area)? == Page::default(), "a new region is empty")?;
     }
     let holder = HOLDER.holder;
-    succeeds(&|| database.transfer(LeaseRecord::default(), holder))?;
+    succeeds(&|| database.transfer(StoredLease::default(), holder))?;
     succeeds(&|| database.commit(HOLDER, Area::Nodes, 2, &WriteSet::default()))?;
-    for stale in [LeaseRecord { holder, revision: 1 }, LeaseRecord { holder: 0, revision: 2 }] {
+    for stale in [StoredLease { holder, revision: 1 }, StoredLease { holder: 0, revision: 2 }] {
         ensure(!lands(&|| database.transfer(stale, 7))?, "a stale transfer is fenced")?;
     }
     ensure(
-        database.lease()? == LeaseRecord { holder, revision: 2 },
+        database.lease()? == StoredLease { holder, revision: 2 },
         "a transfer and a renewal each count once",
     )
 }
@@ -294,7 +294,7 @@ fn racing_transfers(database: &dyn Database) -> Outcome {
             Ok(())
         };
         race(&mut || contend(1, &mut first), &mut || contend(2, &mut second))?;
-        let won = LeaseRecord { holder: 1 + u64::from(second), revision: lease.revision + 1 };
+        let won = StoredLease { holder: 1 + u64::from(second), revision: lease.revision + 1 };
         ensure(first != second && database.lease()? == won, "the only winner holds the lease")?;
     }
     Ok(())

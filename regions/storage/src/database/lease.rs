@@ -26,7 +26,7 @@ use tombolo_causality::Incarnation;
 pub use self::candidate::Candidate;
 use crate::StorageError;
 use crate::database::{
-    Area, Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, Page, Selection,
+    Area, Database, DatabaseError, DatabaseReader, Fence, KeyValue, Page, Selection, StoredLease,
     TransactionIds, WriteSet,
 };
 use crate::disk::Disk;
@@ -129,11 +129,11 @@ impl Lease {
     fn new(
         database: Arc<dyn Database>,
         directory: Arc<dyn Disk>,
-        record: LeaseRecord,
+        stored: StoredLease,
         options: LeaseOptions,
     ) -> Self {
         let status = LeaseStatus {
-            revision: record.revision,
+            revision: stored.revision,
             valid_until: (options.now)(),
             renewing_since: None,
             journal_key: Vec::new(),
@@ -143,7 +143,7 @@ impl Lease {
         };
         let status = Mutex::new(status);
         let renewed = Condvar::new();
-        Self { database, directory, holder: record.holder, options, status, renewed }
+        Self { database, directory, holder: stored.holder, options, status, renewed }
     }
 
     /// Returns the data directory of the holder's node.
@@ -241,7 +241,7 @@ impl Lease {
             return Ok(());
         }
         let free = || match self.database.lease()? {
-            record if record.holder == self.holder => self.database.transfer(record, 0),
+            stored if stored.holder == self.holder => self.database.transfer(stored, 0),
             _ => Ok(()),
         };
         // A last renewal may come between the two calls.

@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::{
-    Area, Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, Page, Selection,
+    Area, Database, DatabaseError, DatabaseReader, Fence, KeyValue, Page, Selection, StoredLease,
     WriteSet,
 };
 
@@ -58,8 +58,8 @@ impl MemoryDatabase {
 }
 
 impl DatabaseContent {
-    fn lease(&self) -> LeaseRecord {
-        LeaseRecord { holder: self.holder, revision: self.areas[Area::Nodes as usize].revision }
+    fn lease(&self) -> StoredLease {
+        StoredLease { holder: self.holder, revision: self.areas[Area::Nodes as usize].revision }
     }
 
     fn area(&mut self, area: Area) -> &mut AreaContent {
@@ -130,11 +130,11 @@ impl DatabaseReader for PinnedRevision {
 }
 
 impl Database for MemoryDatabase {
-    fn lease(&self) -> Result<LeaseRecord, DatabaseError> {
+    fn lease(&self) -> Result<StoredLease, DatabaseError> {
         Ok(self.lock().lease())
     }
 
-    fn transfer(&self, expected: LeaseRecord, holder: u64) -> Result<(), DatabaseError> {
+    fn transfer(&self, expected: StoredLease, holder: u64) -> Result<(), DatabaseError> {
         let mut content = self.lock();
         if content.lease() != expected {
             return Err(DatabaseError::Fenced);

@@ -24,7 +24,7 @@ const ENTRY_BYTES: usize = 32 << 10;
 
 /// The facts that a node announces.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NodeRecord {
+pub struct NodeEntry {
     /// Its name in reports.
     pub name: String,
     /// The id under which it holds the lease, or asks for it.
@@ -62,7 +62,7 @@ struct Announcement {
     count: u64,
     /// The time without a change after which the entry is removed.
     ttl_ms: u64,
-    node: NodeRecord,
+    node: NodeEntry,
 }
 
 /// One node's access to the registry. Its calls block.
@@ -82,7 +82,7 @@ impl Registry {
     }
 
     /// Writes this node's entry, if it has changed or is due.
-    pub fn announce(&mut self, node: NodeRecord, now: Instant) -> Result<(), DatabaseError> {
+    pub fn announce(&mut self, node: NodeEntry, now: Instant) -> Result<(), DatabaseError> {
         let count = match &self.own {
             Some((own, at)) if own.node == node && now - *at < self.lease / 2 => return Ok(()),
             Some((own, _)) => own.count + 1,
@@ -103,7 +103,7 @@ impl Registry {
     }
 
     /// Returns the live nodes by name, and removes the other entries.
-    pub fn read(&mut self, now: Instant) -> Result<Vec<NodeRecord>, DatabaseError> {
+    pub fn read(&mut self, now: Instant) -> Result<Vec<NodeEntry>, DatabaseError> {
         // After a failure every wait begins again, because the others could not write either.
         let before = core::mem::take(&mut self.seen);
         let mut live = Vec::new();
@@ -128,7 +128,7 @@ impl Registry {
 }
 
 /// A restarted node replaces its entry. Two nodes with one name keep both.
-fn key(node: &NodeRecord) -> Vec<u8> {
+fn key(node: &NodeEntry) -> Vec<u8> {
     [&[FORMAT], node.name.as_bytes(), &[0], node.api.as_bytes()].concat()
 }
 
@@ -144,8 +144,8 @@ mod tests {
         [(); N].map(|()| Registry::new(database.clone(), LEASE))
     }
 
-    fn node(name: &str) -> NodeRecord {
-        NodeRecord { name: name.to_owned(), api: "h:1".to_owned(), ..NodeRecord::default() }
+    fn node(name: &str) -> NodeEntry {
+        NodeEntry { name: name.to_owned(), api: "h:1".to_owned(), ..NodeEntry::default() }
     }
 
     #[test]

@@ -56,9 +56,9 @@ impl CommitGroup {
         })
     }
 
-    /// Returns true if notes wait for the [detector](crate::Detector).
-    pub fn has_notes(&self) -> bool {
-        !self.layer.notes().is_empty()
+    /// Returns true if signs wait for the [detector](crate::Detector).
+    pub fn has_signs(&self) -> bool {
+        !self.layer.signs().is_empty()
     }
 
     /// Returns the catalog after this group.

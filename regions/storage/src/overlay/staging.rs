@@ -38,8 +38,8 @@ impl Overlay {
         if applied.void.is_empty() {
             self.stage_record(sealed);
         }
-        if !applied.notes.is_empty() {
-            self.active.notes().add(self.commit, applied.notes);
+        if !applied.signs.is_empty() {
+            self.active.signs().add(self.commit, applied.signs);
         }
         applied.void.into_iter().for_each(|void| self.stage_void(void));
         if let Some(reason) = applied.quarantined {

@@ -19,7 +19,7 @@ use crate::StorageError;
 const TRANSITION_BYTES: usize = 768;
 
 /// A message from the author of a change to the listener. It is neither stored nor replicated.
-pub type ChangeNote = Arc<dyn Any + Send + Sync>;
+pub type ChangeAnnotation = Arc<dyn Any + Send + Sync>;
 
 /// One write to an item.
 #[derive(Debug)]
@@ -37,8 +37,8 @@ pub struct AtomicTransitions {
     pub transitions: Vec<Transition>,
     /// The time of the change by its author's clock, in ms since 1970, or 0 without a change.
     pub written_ms: u64,
-    /// The author's note, if this region has made the change.
-    pub note: Option<ChangeNote>,
+    /// The author's annotation, if this region has made the change.
+    pub annotation: Option<ChangeAnnotation>,
 }
 
 /// The transitions of one group.
@@ -67,7 +67,7 @@ pub struct TransitionSlot {
 #[derive(Debug, Default)]
 pub(super) struct TransitionRecorder {
     slot: Arc<TransitionSlot>,
-    note: Option<ChangeNote>,
+    annotation: Option<ChangeAnnotation>,
     step: Vec<Transition>,
     pub(super) group: GroupTransitions,
 }
@@ -125,8 +125,8 @@ impl TransitionRecorder {
     pub(super) fn end_step(&mut self, written_ms: u64) {
         if !self.step.is_empty() {
             let transitions = core::mem::take(&mut self.step);
-            let note = self.note.take();
-            self.group.steps.push(AtomicTransitions { transitions, written_ms, note });
+            let annotation = self.annotation.take();
+            self.group.steps.push(AtomicTransitions { transitions, written_ms, annotation });
         }
     }
 }
@@ -139,14 +139,15 @@ impl Overlay {
         self
     }
 
-    /// Sets the note of the next change.
-    pub fn set_note(&mut self, note: Option<ChangeNote>) {
-        self.transitions.note = note;
+    /// Sets the annotation of the next change.
+    pub fn set_annotation(&mut self, annotation: Option<ChangeAnnotation>) {
+        self.transitions.annotation = annotation;
     }
 
-    /// Hands the listener a note without a change, after the steps of the open group.
-    pub fn report_note(&mut self, note: ChangeNote) {
-        let step = AtomicTransitions { note: Some(note), ..AtomicTransitions::default() };
+    /// Hands the listener an annotation without a change, after the steps of the open group.
+    pub fn report_annotation(&mut self, annotation: ChangeAnnotation) {
+        let step =
+            AtomicTransitions { annotation: Some(annotation), ..AtomicTransitions::default() };
         if self.transitions.group.steps.is_empty() {
             self.report_transitions(GroupTransitions { steps: vec![step], is_incomplete: false });
         } else {

@@ -25,7 +25,7 @@ use super::{
 use crate::StorageError;
 use crate::disk::Disk;
 use crate::disk::space::WaitingDisk;
-use crate::records::small_file;
+use crate::metadata::small_file;
 
 const COPY_FILE: &str = "state.redb.next";
 /// The key of the most rows that the file has held, as 8 bytes, the least significant first.

@@ -12,7 +12,7 @@ use redb::{Database, WriteTransaction};
 
 use super::catch_damage;
 use crate::StorageError;
-use crate::records::outage::RunMarker;
+use crate::metadata::outage::RunMarker;
 use crate::state::redb_backend::PagesHandle;
 
 #[derive(Debug)]

@@ -49,7 +49,7 @@ impl DetachedState {
         let windows = read_ahead::windows(payloads.map(|payload| payload.map(frame)), &views);
         read_ahead::for_each(windows, self.has_thread, |window| {
             self.replay.apply_window(window, Some(&mut self.materializer))?;
-            // A start keeps the layers with notes for the detector. None runs here.
+            // A start keeps the layers with signs for the detector. None runs here.
             while self.replay.is_overflowing() {
                 self.replay.materialize(&mut self.materializer)?;
             }

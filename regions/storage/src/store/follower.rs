@@ -13,14 +13,14 @@ use super::replay::Replay;
 use super::{OverlayOptions, StoreOptions};
 use crate::backup::is_half_restored;
 use crate::database::lease::Renewal;
-use crate::database::{Area, Database, DatabaseError, LeaseRecord, pages};
+use crate::database::{Area, Database, DatabaseError, StoredLease, pages};
 use crate::disk::Disk;
 use crate::journal::{FollowedJournal, JournalPosition, JournalReader};
 use crate::keys::byte_range::ByteRange;
 use crate::layer::Layer;
 use crate::state::{RemoteSnapshot, StateSource as _};
 use crate::{
-    Identity, MarkerFile, MaterializedLayer, PendingTransfer, RecordDisk, StorageError, View,
+    Identity, MarkerFile, MaterializedLayer, MetadataDisk, PendingTransfer, StorageError, View,
 };
 
 /// The second renewal from now confirms every frame so far. The first may be under way.
@@ -32,7 +32,7 @@ pub struct Followed {
     /// True if a view was published.
     pub has_new_view: bool,
     /// True if the small files may have changed.
-    pub has_new_records: bool,
+    pub has_new_metadata: bool,
 }
 
 /// A read-only copy of a region's store, for as long as one node holds the lease. Its calls block.
@@ -40,8 +40,8 @@ pub struct Followed {
 pub struct Follower {
     database: Arc<dyn Database>,
     options: StoreOptions,
-    lease: LeaseRecord,
-    records: RecordDisk,
+    lease: StoredLease,
+    metadata: MetadataDisk,
     journal: FollowedJournal,
     reader: JournalReader,
     replay: Replay,
@@ -61,10 +61,10 @@ impl Follower {
     ) -> Result<Option<Self>, StorageError> {
         let lease = database.lease()?;
         let pin = database.pin()?;
-        let records = RecordDisk::default();
-        records.follow(&*pin)?;
-        if Identity::read(&records)?.is_none()
-            || is_half_restored(&records).map_err(StorageError::Disk)?
+        let metadata = MetadataDisk::default();
+        metadata.follow(&*pin)?;
+        if Identity::read(&metadata)?.is_none()
+            || is_half_restored(&metadata).map_err(StorageError::Disk)?
         {
             return Ok(None);
         }
@@ -86,7 +86,7 @@ impl Follower {
             database,
             options: options.clone(),
             lease,
-            records,
+            metadata,
             journal,
             reader,
             replay,
@@ -119,8 +119,8 @@ impl Follower {
     }
 
     /// Returns the small files, without the audit log. They cannot be synced.
-    pub fn records(&self) -> Arc<dyn Disk> {
-        Arc::new(self.records.clone())
+    pub fn metadata(&self) -> Arc<dyn Disk> {
+        Arc::new(self.metadata.clone())
     }
 
     /// Returns false while the view may hold only a part of a peer's data. Clients must not see it then.
@@ -152,7 +152,7 @@ impl Follower {
         let mut followed = Followed::default();
         if revision != self.lease.revision {
             if self.awaited.is_none() {
-                followed.has_new_records = self.pin()?;
+                followed.has_new_metadata = self.pin()?;
             } else {
                 // The view and the awaited state have a pin each. A small pool has no third connection for one.
                 self.check_holder()?;
@@ -173,9 +173,9 @@ impl Follower {
                 return Err(DatabaseError::Unavailable(cause).into());
             }
         }
-        // The records are read last, so that they are never older than the view.
-        if pages::revision(&*self.database, Area::Records)? != self.records.revision() {
-            followed.has_new_records |= self.pin()?;
+        // The metadata is read last, so that it is never older than the view.
+        if pages::revision(&*self.database, Area::Metadata)? != self.metadata.revision() {
+            followed.has_new_metadata |= self.pin()?;
         }
         followed.has_new_view |= self.adopt_snapshot()?;
         if core::mem::take(&mut self.replay.has_imported)
@@ -189,12 +189,12 @@ impl Follower {
     }
 
     fn is_holder_catching_up(&self) -> Result<bool, StorageError> {
-        Ok(PendingTransfer::read(&self.records)?.is_some()
-            || MarkerFile::EMPTY_START.is_set(&self.records)?)
+        Ok(PendingTransfer::read(&self.metadata)?.is_some()
+            || MarkerFile::EMPTY_START.is_set(&self.metadata)?)
     }
 
     /// Fails if what was read may belong to another history. A restored database always gets another holder.
-    fn check_holder(&self) -> Result<LeaseRecord, DatabaseError> {
+    fn check_holder(&self) -> Result<StoredLease, DatabaseError> {
         let lease = self.database.lease()?;
         if lease.holder != self.lease.holder || lease.revision < self.lease.revision {
             return Err(DatabaseError::Fenced);
@@ -202,11 +202,11 @@ impl Follower {
         Ok(lease)
     }
 
-    /// Replaces the pin, which would otherwise hold back the database's vacuum. Returns true for new records.
+    /// Replaces the pin, which would otherwise hold back the database's vacuum. Returns true for new metadata.
     fn pin(&mut self) -> Result<bool, StorageError> {
         let pin = self.database.pin()?;
         self.lease = self.check_holder()?;
-        let has_new_records = self.records.follow(&*pin)?;
+        let has_new_metadata = self.metadata.follow(&*pin)?;
         let revision = pages::revision(&*pin, Area::State)?;
         match revision.cmp(&self.snapshot.revision()) {
             core::cmp::Ordering::Less => return Err(DatabaseError::Fenced.into()),
@@ -218,7 +218,7 @@ impl Follower {
                 self.awaited = checkpoint.replay_from.or(Some(self.reader.first()));
             }
         }
-        Ok(has_new_records)
+        Ok(has_new_metadata)
     }
 
     /// Installs the awaited state if replay has reached it.

@@ -1,7 +1,7 @@
 //! Replay applies the journal to the overlay as the leader did.
 //!
 //! To start sooner, it leaves sealed layers to the materializer unless the overlay is full, or its pins overflow
-//! the cache of large items. A layer with notes always waits, because the [detector](crate::Detector) must see them first.
+//! the cache of large items. A layer with signs always waits, because the [detector](crate::Detector) must see them first.
 
 use std::sync::Arc;
 
@@ -122,7 +122,7 @@ impl Replay {
         for frame in &frames {
             self.apply_frame(frame, &mut changes, &prefetched)?;
             let Some(materializer) = &mut materializer else { continue };
-            while self.sealed.as_ref().is_some_and(|sealed| sealed.layer.notes().is_empty())
+            while self.sealed.as_ref().is_some_and(|sealed| sealed.layer.signs().is_empty())
                 && self.is_overflowing()
             {
                 self.materialize(materializer)?;

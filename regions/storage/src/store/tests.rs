@@ -11,7 +11,7 @@ use tombolo_replication::ItemKey;
 use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
 
 use super::*;
-use crate::records::small_file::read_up_to;
+use crate::metadata::small_file::read_up_to;
 use crate::test_store::{
     NEVER_SEALS, SEALS_EACH_GROUP, TestStore, item, open, store_options, visible,
 };

@@ -12,7 +12,7 @@ use crate::database::Database;
 use crate::disk::RealDisk;
 use crate::journal::{JournalOptions, SEGMENT_BYTES_MIN};
 use crate::{
-    Candidate, Identity, Lease, LeaseOptions, OpenMode, OverlayOptions, RecordDisk, Store,
+    Candidate, Identity, Lease, LeaseOptions, MetadataDisk, OpenMode, OverlayOptions, Store,
     StoreOptions,
 };
 
@@ -57,11 +57,11 @@ pub(crate) fn small_options(overlay: OverlayOptions) -> StoreOptions {
 
 impl TestStore {
     pub(crate) fn leased(lease: &Arc<Lease>, overlay: OverlayOptions) -> Self {
-        let records = RecordDisk::open(lease).unwrap();
+        let metadata = MetadataDisk::open(lease).unwrap();
         let mode =
-            Identity::read(&records).unwrap().map_or(OpenMode::Create, |_| OpenMode::Existing);
-        let store = Store::open_leased(lease, &records, mode, &small_options(overlay)).unwrap();
-        Identity { cluster: "test".to_owned(), replica: replica("here") }.write(&records).unwrap();
-        Self::from_store(store, Arc::new(records), TempDir::new().unwrap())
+            Identity::read(&metadata).unwrap().map_or(OpenMode::Create, |_| OpenMode::Existing);
+        let store = Store::open_leased(lease, &metadata, mode, &small_options(overlay)).unwrap();
+        Identity { cluster: "test".to_owned(), replica: replica("here") }.write(&metadata).unwrap();
+        Self::from_store(store, Arc::new(metadata), TempDir::new().unwrap())
     }
 }

@@ -147,7 +147,7 @@ impl View {
 }
 
 pub(super) fn range(span: &Span) -> KeyRange {
-    let range = span.after.clone().map_or_else(KeyRange::all, |key| KeyRange::all().after(key));
+    let range = KeyRange::all().after(span.after.clone());
     match &span.to {
         // Appending a zero byte gives the next possible key, which makes the bound inclusive.
         Some(to) => range.before(format!("{}\0", to.as_str())),

@@ -16,7 +16,7 @@ use tombolo_region::{Deficit, Deficits, Impairment, Region, SubmitError};
 use tombolo_replication::access::Grants;
 use tombolo_replication::fork::start_ids;
 use tombolo_settings::ListenerUrl;
-use tombolo_storage::{NodeRecord, View};
+use tombolo_storage::{NodeEntry, View};
 use tombolo_tls::CertificateExpiry;
 
 use crate::admin::{backups, resolvers};
@@ -214,7 +214,7 @@ fn node_bodies(cx: &ApiContext) -> Vec<NodeBody> {
         address,
     };
     let others = cx.nodes.iter().flat_map(|nodes| nodes.others()).map(|node| {
-        let NodeRecord { name, serves_reads, pid, version, api, .. } = NodeRecord::clone(&node);
+        let NodeEntry { name, serves_reads, pid, version, api, .. } = NodeEntry::clone(&node);
         NodeBody { name, holds_lease: false, serves_reads, pid, version, address: Some(api) }
     });
     [own].into_iter().chain(others).collect()

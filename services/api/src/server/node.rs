@@ -20,7 +20,7 @@ use tokio::time::timeout;
 use tokio_util::either::Either;
 use tombolo_region::{Nodes, SubmitError};
 use tombolo_settings::Listener;
-use tombolo_storage::NodeRecord;
+use tombolo_storage::NodeEntry;
 use tombolo_tls::Tls;
 
 use super::api::{Api, RequestHead};
@@ -47,7 +47,7 @@ const LOCAL_BODY_BYTES_MAX: usize = 64 << 10;
 #[derive(Debug)]
 pub(super) struct NodeRelay {
     pub(super) nodes: Arc<Nodes>,
-    pub(super) own: NodeRecord,
+    pub(super) own: NodeEntry,
     /// The connections to the holders of all spaces, by listener.
     pub(super) dialled: [Arc<Connections>; 2],
     pub(super) shutdown: Shutdown,
@@ -191,7 +191,7 @@ impl NodeRelay {
 
     async fn connect(
         &self,
-        holder: &NodeRecord,
+        holder: &NodeEntry,
         client: &ClientConnection,
     ) -> Result<Socket, String> {
         let address =
@@ -211,8 +211,8 @@ impl NodeRelay {
         connected.await.map_err(|error: io::Error| format!("cannot connect to {address}: {error}"))
     }
 
-    fn mark(&self, holder: &NodeRecord, client: &ClientConnection) -> Result<Mark, String> {
-        let NodeRecord { name, pid, .. } = &self.own;
+    fn mark(&self, holder: &NodeEntry, client: &ClientConnection) -> Result<Mark, String> {
+        let NodeEntry { name, pid, .. } = &self.own;
         let from = client.from().map_or("-".to_owned(), |address| address.to_string());
         let mark = format!("{} {name} {pid} {} {from}", holder.relay_key, client.own_host());
         let value = HeaderValue::try_from(mark).map_err(|error| error.to_string())?;

@@ -25,7 +25,7 @@ use tombolo_replication::request::ErrorCode;
 use tombolo_replication::space::{Outside, Space};
 use tombolo_settings::HostName;
 
-use self::attempt::{Attempt, AttemptError};
+use self::attempt::{AttemptError, RelayAttempt};
 use self::keyed::KeyedRelay;
 pub(super) use self::keyed::{KeyedWrite, is_keyed_write};
 use self::members::Members;
@@ -141,7 +141,7 @@ impl Outsider {
                 headers =
                     (decider != member.region).then(|| with_earlier_attempt(head.headers, decider));
             }
-            let attempt = Attempt {
+            let attempt = RelayAttempt {
                 member,
                 next: &members[place + 1..],
                 head: RequestHead { headers: headers.as_ref().unwrap_or(head.headers), ..head },

@@ -28,7 +28,8 @@ pub(super) struct NamedWrite {
 impl NamedStep {
     /// Compares the states. It visits their elements only if `needs_names`.
     pub(super) fn of(step: AtomicTransitions, needs_names: bool) -> Self {
-        let commands = step.note.and_then(|note| note.downcast::<CommandEvents>().ok());
+        let commands =
+            step.annotation.and_then(|annotation| annotation.downcast::<CommandEvents>().ok());
         let written_ms = commands.as_ref().map_or(step.written_ms, |commands| commands.now_ms);
         let mut writes = Vec::with_capacity(step.transitions.len());
         for transition in step.transitions {

@@ -96,7 +96,10 @@ impl EventQueue {
 }
 
 fn held_bytes(step: &AtomicTransitions) -> usize {
-    let commands = step.note.as_deref().and_then(|note| note.downcast_ref::<CommandEvents>());
+    let commands = step
+        .annotation
+        .as_deref()
+        .and_then(|annotation| annotation.downcast_ref::<CommandEvents>());
     let events = commands.iter().flat_map(|commands| &commands.log.events);
     let event_bytes: usize = events.map(|event| size_of::<KeyEvent>() + event.key.len()).sum();
     let state_bytes: usize = step.transitions.iter().map(Transition::held_bytes).sum();

@@ -12,7 +12,7 @@ use crate::packet::{NodeReport, Packet};
 
 impl RaftParticipant {
     pub(super) fn packets(&mut self) -> Vec<(RegionId, Packet)> {
-        assert!(!self.effects.must_sync, "no packet leaves before the record is durable");
+        assert!(!self.effects.must_sync, "no packet leaves before the state is durable");
         let report = Some(self.report());
         if report != self.last_report {
             self.last_report = report;

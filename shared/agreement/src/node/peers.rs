@@ -13,7 +13,7 @@ pub(super) struct PeerNode {
     pub(super) sender: PacketOrigin,
     pub(super) report: Option<NodeReport>,
     pub(super) heard_at_tick: usize,
-    /// A process of this peer that started from a stale record.
+    /// A process of this peer that started from a stale state.
     pub(super) outdated: Option<u64>,
 }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use tombolo_agreement::{
-    GroupId, NodeStep, Options, Packet, Proposal, RaftParticipant, RegionFacts, Status, VoterRecord,
+    GroupId, NodeStep, Options, Packet, Proposal, RaftParticipant, RegionFacts, Status, VoterState,
 };
 use tombolo_causality::{Dot, Incarnation, Partition, RegionId, ReplicaId, VersionVector};
 
@@ -20,7 +20,7 @@ fn region_index(region: RegionId) -> usize {
 #[derive(Default)]
 pub(crate) struct Region {
     pub(crate) node: Option<RaftParticipant>,
-    pub(crate) disk: VoterRecord,
+    pub(crate) disk: VoterState,
     pub(crate) applied: VersionVector,
     pub(crate) status: Status,
     /// The witnesses that it knows.
@@ -44,7 +44,7 @@ impl Region {
 
 /// A copy of a region's directory.
 pub(crate) struct Image {
-    disk: VoterRecord,
+    disk: VoterState,
     applied: VersionVector,
 }
 

@@ -1,6 +1,6 @@
 //! Seeded runs inject crashes, cut links, lost records, and lost, duplicated or delayed packets.
 
-use tombolo_agreement::VoterRecord;
+use tombolo_agreement::VoterState;
 
 use crate::cluster::Cluster;
 
@@ -24,7 +24,7 @@ pub(crate) fn random_step(cluster: &mut Cluster, random: &mut Random) {
         7 | 8 => cluster.cuts.clear(),
         9 => {
             cluster.kill(at);
-            cluster.regions[at].disk = VoterRecord::default();
+            cluster.regions[at].disk = VoterState::default();
         }
         10..40 => _ = cluster.propose(at),
         _ => {}

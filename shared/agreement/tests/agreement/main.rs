@@ -7,7 +7,7 @@ mod faults;
 mod safety;
 mod splits;
 
-use tombolo_agreement::{Packet, VoterRecord};
+use tombolo_agreement::{Packet, VoterState};
 use tombolo_causality::VersionVector;
 
 use self::cluster::{Cluster, name};
@@ -114,7 +114,7 @@ fn a_group_whose_voters_are_gone_is_founded_anew_in_a_later_term() {
         assert!(cluster.agrees(0));
         let term = cluster.regions[0].status.term;
         for at in 0..restored {
-            cluster.regions[at].disk = VoterRecord::default();
+            cluster.regions[at].disk = VoterState::default();
             cluster.start(at);
         }
         cluster.run(3);

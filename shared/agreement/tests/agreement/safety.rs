@@ -1,7 +1,7 @@
 //! These tests rule out three known misuses of Raft: responding before the sync, voting after losing state,
 //! and trusting the locally known leader.
 
-use tombolo_agreement::{MessageKind, VoterId, VoterRecord};
+use tombolo_agreement::{MessageKind, VoterId, VoterState};
 
 use crate::cluster::{Cluster, ELECTION_TICKS};
 
@@ -38,7 +38,7 @@ fn term_and_vote_are_durable_before_the_vote_is_sent_even_without_entries() {
         cluster.tick();
         while let Some((from, to, packet)) = cluster.in_flight.pop_front() {
             for vote in packet.messages.iter().filter(|it| it.kind == MessageKind::VoteResponse) {
-                let VoterRecord { term, log, .. } = cluster.regions[from].disk.clone();
+                let VoterState { term, log, .. } = cluster.regions[from].disk.clone();
                 assert_eq!((term, log.unwrap().vote), (vote.term, Some(vote.to)));
                 votes += 1;
             }
@@ -61,7 +61,7 @@ fn an_empty_or_old_directory_does_not_vote_under_its_old_id() {
         cluster.kill(0);
 
         // Together these two would elect a leader that lacks the change.
-        cluster.regions[1].disk = if is_empty { VoterRecord::default() } else { copy };
+        cluster.regions[1].disk = if is_empty { VoterState::default() } else { copy };
         cluster.start(1);
         cluster.cuts.clear();
         cluster.run(10);

@@ -17,7 +17,7 @@ mod delta_builder;
 mod edit;
 mod expiry;
 mod field;
-mod losses;
+mod open_conflicts;
 mod operate;
 mod path;
 mod read;
@@ -28,7 +28,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
-pub use self::losses::Losses;
+pub use self::open_conflicts::OpenConflicts;
 pub use self::path::Step;
 pub use self::read::VisibleField;
 pub use self::write::{FieldKind, FieldWrite};
@@ -59,7 +59,7 @@ struct Tree {
     hidden: OrderedMap<Path>,
     /// The cells in `hidden` that the next writer cleans up.
     needless: OrderedMap<Path>,
-    losses: Losses,
+    open_conflicts: OpenConflicts,
 }
 
 /// One change's effect on a document.
@@ -194,13 +194,14 @@ impl Crdt for DocumentState {
     }
 
     fn footprint(&self) -> Footprint {
-        let Tree { hidden, needless, losses, .. } = &*self.tree;
-        let indexes = hidden.memory_bytes() + needless.memory_bytes() + losses.memory_bytes();
+        let Tree { hidden, needless, open_conflicts, .. } = &*self.tree;
+        let indexes =
+            hidden.memory_bytes() + needless.memory_bytes() + open_conflicts.memory_bytes();
         Footprint::of_cells(self).with_box(&*self.tree).with_shared(indexes)
     }
 
     fn open_conflict_count(&self, _: Presence) -> usize {
-        self.tree.losses.count()
+        self.tree.open_conflicts.count()
     }
 
     fn hides_writes(&self) -> bool {

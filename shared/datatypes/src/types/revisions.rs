@@ -40,8 +40,8 @@ pub use self::revision::{Attachment, Revision, RevisionBody, RevisionError};
 pub use self::tree::Leaf;
 pub use self::write::RevisionWrite;
 use crate::{
-    Basis, CellConflict, CellDeltas, CellEntry, CellMap, Content, Crdt, DataType, Delta, DeltaBody,
-    DeltaHeader, Disputed, Footprint, ItemLimits, ItemState, Live, LossReason, Operation,
+    Basis, CellConflict, CellDeltas, CellEntry, CellMap, ConflictReason, Content, Crdt, DataType,
+    Delta, DeltaBody, DeltaHeader, Disputed, Footprint, ItemLimits, ItemState, Live, Operation,
     OperationError, Outcome, Patch, PatchError, Path, Presence, Repair, TableFeature, VisibleValue,
     WriteId,
 };
@@ -252,7 +252,7 @@ impl Crdt for RevisionsState {
         let conflicts = self.conflicts().take(leaves_max).map(|leaf| CellConflict {
             lost: leaf.as_write(),
             kept: winner.as_write(),
-            reason: LossReason::Concurrent,
+            reason: ConflictReason::Concurrent,
             outcome: Outcome::Open,
         });
         Some(conflicts.collect())

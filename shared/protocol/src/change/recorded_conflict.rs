@@ -5,7 +5,7 @@
 use tombolo_datatypes::JsonText;
 use tombolo_replication::idempotency::RecordedConflict;
 use tombolo_replication::{ConflictRecord, ItemKey, Key, RecordedWrite, TableId};
-use tombolo_resolvers::LossReason;
+use tombolo_resolvers::ConflictReason;
 
 use crate::live::{decode_write_id, encode_write_id};
 use crate::replica_table::{ReplicaLookup, ReplicaTable};
@@ -68,7 +68,7 @@ pub(crate) fn decode(
     let element = wire.element.map(decode_path).transpose()?;
     let unknown = |what| DecodeError::UnknownName { what };
     let resolver = wire.resolver.parse().map_err(|_| unknown("conflict resolver"))?;
-    let reason = LossReason::ALL.into_iter().find(|reason| reason.name() == wire.reason);
+    let reason = ConflictReason::ALL.into_iter().find(|reason| reason.name() == wire.reason);
     let reason = reason.ok_or(unknown("conflict reason"))?;
     let why = (reason, outcome(wire.outcome)?);
     let record =

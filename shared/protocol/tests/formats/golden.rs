@@ -48,10 +48,10 @@ use tombolo_protocol::{
     ScanOrder, SessionKey, TokenFile, TokenReply, TokenRequest, change_dot, decode_catalog,
     decode_change, decode_cursor, decode_exceptions, decode_frame, decode_joined_item,
     decode_ledger_record, decode_position, decode_principal, decode_row, decode_session,
-    decode_timeline, decode_void_write, decode_voter_record, encode_catalog, encode_cursor,
+    decode_timeline, decode_void_write, decode_voter_state, encode_catalog, encode_cursor,
     encode_exceptions, encode_frame, encode_joined_item, encode_ledger_record, encode_position,
     encode_principal, encode_row, encode_session, encode_timeline, encode_version,
-    encode_void_write, encode_voter_record, seal, split_frame,
+    encode_void_write, encode_voter_state, seal, split_frame,
 };
 use tombolo_replication::index::{Direction, IndexId};
 use tombolo_replication::{Key, TableId};
@@ -302,10 +302,10 @@ fn exceptions() {
 
 #[test]
 fn voter_records() {
-    let mut bytes = golden("voter-record", &encode_voter_record(&agreement::record()).unwrap());
-    assert_eq!(decode_voter_record(&bytes), Ok(agreement::record()));
+    let mut bytes = golden("voter-record", &encode_voter_state(&agreement::record()).unwrap());
+    assert_eq!(decode_voter_state(&bytes), Ok(agreement::record()));
     bytes[1] ^= 1;
-    assert!(decode_voter_record(&bytes).is_err());
+    assert!(decode_voter_state(&bytes).is_err());
 }
 
 #[test]

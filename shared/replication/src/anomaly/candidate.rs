@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tombolo_causality::Dot;
 use tombolo_datatypes::{Addition, Delta, Tally};
 
-use super::{Attempt, Double, Suspect};
+use super::{AppliedAttempt, Double, Suspect};
 use crate::idempotency::{BatchPlace, LedgerLimits, LedgerRecord, RecordedResponse};
 use crate::{Catalog, Change, ItemKey};
 
@@ -17,7 +17,7 @@ use crate::{Catalog, Change, ItemKey};
 pub struct Candidate {
     suspect: Suspect,
     /// The suspect's attempt, and the place of its item among the request's entries. Its change tells both.
-    own: Option<(Attempt, usize)>,
+    own: Option<(AppliedAttempt, usize)>,
     /// The other attempts.
     rivals: Vec<(Arc<LedgerRecord>, Addition)>,
 }
@@ -64,7 +64,7 @@ impl Candidate {
             let first = self.suspect.entries.start;
             let entries = record.responses().iter().enumerate();
             let mut written = entries.filter(|(_, response)| is_written(&record, response));
-            let attempt = Attempt::new(&record, delta.addition(self.suspect.tally_before));
+            let attempt = AppliedAttempt::new(&record, delta.addition(self.suspect.tally_before));
             self.own = written.nth(index).map(|(place, _)| (attempt, first + place));
         }
     }
@@ -97,7 +97,7 @@ impl Candidate {
             at.and_then(|at| record.responses().get(at))
                 .is_some_and(|response| is_written(record, response))
         });
-        let attempts = rivals.map(|(record, addition)| Attempt::new(&record, addition));
+        let attempts = rivals.map(|(record, addition)| AppliedAttempt::new(&record, addition));
         let mut key = self.suspect.request.key;
         if self.suspect.is_batch {
             key = BatchPlace { batch: key, start: place }.key();

@@ -18,12 +18,12 @@ pub struct Double {
     /// The request's key, as the ledger knows it. Each entry of a batch has its own.
     pub key: IdempotencyKeyHash,
     /// The attempts, earliest first. Each has added something.
-    attempts: Vec<Attempt>,
+    attempts: Vec<AppliedAttempt>,
 }
 
 /// One region's execution of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Attempt {
+pub struct AppliedAttempt {
     /// Its change.
     pub dot: Dot,
     /// The time of that change.
@@ -34,7 +34,7 @@ pub struct Attempt {
     pub addition: Addition,
 }
 
-impl Attempt {
+impl AppliedAttempt {
     pub(super) fn new(record: &LedgerRecord, addition: Addition) -> Self {
         let tentative_epoch = record.tentative.map(|(_, epoch)| epoch);
         Self { dot: record.dot, stamp: record.stamp, tentative_epoch, addition }
@@ -53,21 +53,24 @@ impl Attempt {
 
 impl Double {
     /// Creates the double of those `attempts` that have added something.
-    pub fn new(key: IdempotencyKeyHash, attempts: impl IntoIterator<Item = Attempt>) -> Self {
+    pub fn new(
+        key: IdempotencyKeyHash,
+        attempts: impl IntoIterator<Item = AppliedAttempt>,
+    ) -> Self {
         let mut double = Self { key, attempts: Vec::new() };
         double.extend(attempts);
         double
     }
 
     /// Returns the attempts, earliest first.
-    pub fn attempts(&self) -> &[Attempt] {
+    pub fn attempts(&self) -> &[AppliedAttempt] {
         &self.attempts
     }
 
     /// Returns the attempts that should not have counted.
-    pub fn surplus(&self) -> impl Iterator<Item = &Attempt> {
+    pub fn surplus(&self) -> impl Iterator<Item = &AppliedAttempt> {
         // Yjs applies equal updates once. Two regions that delete the same characters write equal ones.
-        let first = self.attempts.first().and_then(Attempt::update);
+        let first = self.attempts.first().and_then(AppliedAttempt::update);
         self.attempts.iter().skip(1).filter(move |it| first.is_none() || it.update() != first)
     }
 
@@ -76,7 +79,7 @@ impl Double {
     /// A region knows the amount of a counter's increment only if the increment came from a peer. The attempts of one
     /// request add the same amount.
     pub fn surplus_amounts(&self) -> impl Iterator<Item = &BTreeMap<String, i128>> {
-        let known = self.attempts.iter().find_map(Attempt::amounts);
+        let known = self.attempts.iter().find_map(AppliedAttempt::amounts);
         self.surplus().filter_map(move |attempt| attempt.amounts().or(known))
     }
 
@@ -97,11 +100,12 @@ impl Double {
 
     /// True if both have an attempt in common. After its life, a key can name another request.
     pub(super) fn overlaps(&self, other: &Self) -> bool {
-        let is_shared = |attempt: &Attempt| other.attempts.iter().any(|it| it.dot == attempt.dot);
+        let is_shared =
+            |attempt: &AppliedAttempt| other.attempts.iter().any(|it| it.dot == attempt.dot);
         self.key == other.key && self.attempts.iter().any(is_shared)
     }
 
-    pub(super) fn extend(&mut self, attempts: impl IntoIterator<Item = Attempt>) {
+    pub(super) fn extend(&mut self, attempts: impl IntoIterator<Item = AppliedAttempt>) {
         for attempt in attempts {
             match self.attempts.iter_mut().find(|known| known.dot == attempt.dot) {
                 Some(known) if known.addition == Addition::Unknown => *known = attempt,
@@ -115,7 +119,7 @@ impl Double {
 
     /// Drops the attempts that a failover of `table` has voided.
     pub(super) fn drop_void(&mut self, catalog: &Catalog, table: &TableDefinition) {
-        self.attempts.retain(|Attempt { dot, tentative_epoch, .. }| {
+        self.attempts.retain(|AppliedAttempt { dot, tentative_epoch, .. }| {
             tentative_epoch.is_none_or(|epoch| catalog.fate(table, epoch, *dot) != Fate::Void)
         });
     }

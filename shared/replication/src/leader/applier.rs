@@ -7,7 +7,7 @@ use tombolo_datatypes::{ItemState, TentativeWrite};
 use tombolo_resolvers::WriteId;
 
 use super::{AppliedChange, ApplyError};
-use crate::anomaly::Note;
+use crate::anomaly::AnomalySign;
 use crate::tentative::{self, Fate, TentativeItem, VoidWrite};
 use crate::{
     AgreedHorizon, Body, Catalog, Change, ClaimTerm, Consistency, Exceptions, ItemDelta, ItemKey,
@@ -238,7 +238,8 @@ impl Applier {
         }
         let horizon = self.catalog.horizon_if(definition.collects_tombstones());
         let present = state(&item).map_err(ApplyError::State)?;
-        let before = present.as_ref().filter(|it| Note::is_possible(change, delta, it)).cloned();
+        let before =
+            present.as_ref().filter(|it| AnomalySign::is_possible(change, delta, it)).cloned();
         let mut next = match present {
             Some(present) => Arc::unwrap_or_clone(present),
             None => ItemState::new(shape.data_type),
@@ -249,7 +250,7 @@ impl Applier {
         let delta = widened.as_ref().unwrap_or(delta);
         let is_new = tentative::join(resolver, &mut next, (written, delta), tentative, horizon);
         if let Some(before) = before {
-            applied.notes.extend(Note::of(change, &item, delta, resolver, &before, &next));
+            applied.signs.extend(AnomalySign::of(change, &item, delta, resolver, &before, &next));
         }
         if is_new {
             applied.states.push((item, next));

@@ -165,14 +165,14 @@ fn keeps_all(
     expired: &VersionVector,
     limits: &ItemLimits,
 ) -> bool {
-    let Some(losses) = state.losses() else { return false };
+    let Some(open) = state.open_conflicts() else { return false };
     let settled_bytes: usize = marks.iter().map(|mark| WRITE_BYTES + mark.value_bytes).sum();
-    let bytes = WRITE_BYTES * losses.count() + losses.value_bytes() + settled_bytes;
+    let bytes = WRITE_BYTES * open.count() + open.value_bytes() + settled_bytes;
     let settled: BTreeSet<_> = marks.iter().map(|mark| mark.written.dot).collect_few();
     let dismissed = marks.iter().filter(|mark| mark.settled.outcome == Outcome::Dismissed);
-    let mut changes = losses.changes().chain(dismissed.map(|mark| &mark.written.dot));
+    let mut changes = open.changes().chain(dismissed.map(|mark| &mark.written.dot));
     bytes <= limits.conflict_bytes_max
-        && losses.change_count() + settled.len() <= limits.conflicts_max
+        && open.change_count() + settled.len() <= limits.conflicts_max
         && !changes.any(|dot| expired.contains(dot))
 }
 

@@ -9,7 +9,7 @@ use tombolo_resolvers::{ResolverKind, VisibleItem};
 
 use super::UserTerms;
 use crate::access::RuleViolation;
-use crate::anomaly::Note;
+use crate::anomaly::AnomalySign;
 use crate::idempotency::RequestIdentity;
 use crate::quota::StorageRefusal;
 use crate::request::{Failure, Item, ItemValue, Returns, Ttl, WrittenItem};
@@ -355,7 +355,7 @@ pub struct AppliedChange {
     /// The reason for quarantine, if any. A quarantined change has no effect but must still be journaled.
     pub quarantined: Option<QuarantineReason>,
     /// The writes that may be part of an anomaly.
-    pub notes: Vec<Note>,
+    pub signs: Vec<AnomalySign>,
 }
 
 /// The reason why a remote change was not applied.

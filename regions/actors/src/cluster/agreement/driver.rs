@@ -1,6 +1,6 @@
-//! The driver runs the agreement's state machine and syncs the voter's record.
+//! The driver runs the agreement's state machine and syncs the voter's state.
 //!
-//! On a full disk it sends nothing until the record is written. The other voters continue without it.
+//! On a full disk it sends nothing until the state is written. The other voters continue without it.
 
 use core::convert::Infallible;
 use core::time::Duration;
@@ -9,10 +9,10 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tombolo_agreement::{
-    AgreementError, NodeStep, RaftParticipant, RegionFacts, Status, VoterRecord,
+    AgreementError, NodeStep, RaftParticipant, RegionFacts, Status, VoterState,
 };
 use tombolo_storage::disk::Disk;
-use tombolo_storage::{SPACE_RETRY_INTERVAL, StorageError, voter_record};
+use tombolo_storage::{SPACE_RETRY_INTERVAL, StorageError, voter_state};
 
 use super::{AgreementHandle, AgreementInput, INPUTS_MAX, LocalMember};
 use crate::host;
@@ -106,8 +106,8 @@ impl AgreementDriver {
     async fn perform(&mut self, losses: Option<&Arc<LossStatus>>) -> Result<(), DriverError> {
         loop {
             match self.node.poll()? {
-                NodeStep::Persist(record) => {
-                    self.persist(record.into(), losses).await?;
+                NodeStep::Persist(durable) => {
+                    self.persist(durable.into(), losses).await?;
                     self.node.synced();
                 }
                 NodeStep::Proceed(packets, status) => {
@@ -123,12 +123,12 @@ impl AgreementDriver {
 
     async fn persist(
         &mut self,
-        record: Arc<VoterRecord>,
+        durable: Arc<VoterState>,
         losses: Option<&Arc<LossStatus>>,
     ) -> Result<(), DriverError> {
         let to_notify = losses.filter(|_| self.node.has_earlier_voter());
         loop {
-            match write_record(Arc::clone(&self.disk), Arc::clone(&record), to_notify).await {
+            match write_voter_state(Arc::clone(&self.disk), Arc::clone(&durable), to_notify).await {
                 Err(DriverError::Storage(error)) if error.exhausted().is_some() => {
                     let before = Status::clone(&self.agreement.status());
                     self.publish_status(Status { leadership: None, stream: None, ..before });
@@ -157,19 +157,19 @@ impl AgreementDriver {
     }
 }
 
-/// Writes the voter's record; durable at return. `to_notify` first stores that the region had an earlier voter.
+/// Writes the voter's state; durable at return. `to_notify` first stores that the region had an earlier voter.
 ///
 /// The leader soon removes that voter's seat. After a crash, nothing else would show that the directory has replaced another.
-async fn write_record(
+async fn write_voter_state(
     disk: Arc<dyn Disk>,
-    record: Arc<VoterRecord>,
+    durable: Arc<VoterState>,
     to_notify: Option<&Arc<LossStatus>>,
 ) -> Result<(), DriverError> {
     if let Some(losses) = to_notify {
         losses.tracker().handle_earlier_voter(losses.now_ms());
         losses.store().await?;
     }
-    Ok(host::blocking(move || voter_record::write(&*disk, &record)).await??)
+    Ok(host::blocking(move || voter_state::write(&*disk, &durable)).await??)
 }
 
 #[cfg(test)]
@@ -184,7 +184,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_loss_that_an_earlier_voter_shows_is_stored_before_the_voters_record() {
+    async fn the_loss_that_an_earlier_voter_shows_is_stored_before_the_voters_state() {
         let folder = tempfile::tempdir().unwrap();
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(folder.path()).unwrap());
         let running = "a:ffffffffffffffff:0".parse().unwrap();
@@ -200,10 +200,10 @@ mod tests {
             LossContext { catalog: &Catalog::default(), applied: &VersionVector::new(), now_ms: 0 };
         let losses = Arc::new(LossStatus::new(running, Arc::clone(&disk)));
         *losses.tracker() = LossTracker::start(LossEvidence::default(), findings, context);
-        // A folder with the name of the record's file makes its write fail.
+        // A folder with the name of the state's file makes its write fail.
         disk.create_folder("agreement").unwrap();
 
-        write_record(Arc::clone(&disk), Arc::default(), Some(&losses)).await.unwrap_err();
+        write_voter_state(Arc::clone(&disk), Arc::default(), Some(&losses)).await.unwrap_err();
         let stored = loss_evidence::read(&*disk).unwrap();
         let causes: Vec<_> = stored.unrecorded.iter().map(|loss| loss.cause).collect();
         assert_eq!(causes, [LossCause::Empty]);

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use tombolo_replication::space::SpaceId;
 use tombolo_replication::space::placement::{MovePause, Standing};
 use tombolo_settings::Settings;
-use tombolo_storage::{Lease, NodeRecord, NodeSpaces, SpaceLease};
+use tombolo_storage::{Lease, NodeEntry, NodeSpaces, SpaceLease};
 
 use super::KnownNodes;
 use crate::host::watch;
@@ -131,7 +131,7 @@ impl Candidacy {
     }
 
     /// Notices a lease that has ended, as after a failed start.
-    pub(crate) fn check_lease(&mut self, others: &[Arc<NodeRecord>]) {
+    pub(crate) fn check_lease(&mut self, others: &[Arc<NodeEntry>]) {
         if self.own.standing.is_holder()
             && self.lease.upgrade().is_none_or(|lease| lease.has_ended())
         {
@@ -141,7 +141,7 @@ impl Candidacy {
     }
 
     /// Shows the space the entries of `others`, as if it had a registry of its own.
-    pub(crate) fn publish(&self, others: &[Arc<NodeRecord>]) {
+    pub(crate) fn publish(&self, others: &[Arc<NodeEntry>]) {
         let mut holder = self.holder;
         let mut nodes = Vec::new();
         for node in others {
@@ -151,13 +151,13 @@ impl Candidacy {
             if lease.standing.is_holder() {
                 holder.get_or_insert(lease.id);
             }
-            nodes.push(NodeRecord {
+            nodes.push(NodeEntry {
                 id: lease.id,
                 redis: lease.redis.clone(),
                 sentinel: lease.sentinel.clone(),
                 serves_reads: lease.serves_reads,
                 spaces: None,
-                ..NodeRecord::clone(node)
+                ..NodeEntry::clone(node)
             });
         }
         self.known.send_if_modified(|known| {

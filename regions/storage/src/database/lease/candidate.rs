@@ -14,14 +14,14 @@ use serde::{Deserialize, Serialize};
 
 use super::watch::Watch;
 use super::{Lease, LeaseOptions, Renewal};
-use crate::database::{Database, DatabaseError, LeaseRecord};
+use crate::database::{Database, DatabaseError, StoredLease};
 use crate::disk::Disk;
-use crate::records::{identity, small_file};
-use crate::{RecordDisk, StorageError};
+use crate::metadata::{identity, small_file};
+use crate::{MetadataDisk, StorageError};
 
 /// The file in a node's directory.
 const FILE: &str = "lease";
-/// The record that marks a restored database until the region has a new incarnation.
+/// The file that marks a restored database until the region has a new incarnation.
 const ROLLED_BACK: &str = "rolled-back";
 
 #[derive(Default, Serialize, Deserialize)]
@@ -36,7 +36,7 @@ pub struct Candidate {
     directory: Arc<dyn Disk>,
     options: LeaseOptions,
     /// The lease, and the time since which every poll has found it.
-    seen: Option<(LeaseRecord, Instant)>,
+    seen: Option<(StoredLease, Instant)>,
     watch: Option<Watch>,
     /// The least revision of a database that has lost nothing.
     revision: u64,
@@ -87,19 +87,19 @@ impl Candidate {
 
     /// Returns the holder that the last poll has found.
     pub fn holder(&self) -> Option<u64> {
-        self.seen.map(|(record, _)| record.holder).filter(|holder| *holder != 0)
+        self.seen.map(|(stored, _)| stored.holder).filter(|holder| *holder != 0)
     }
 
     /// Returns true if this node has watched enough renewals to keep the incarnation.
     pub fn is_watching(&self) -> bool {
         let watched = self.watch.as_ref().zip(self.seen);
-        watched.is_some_and(|(watch, (record, _))| watch.covers(record.revision))
+        watched.is_some_and(|(watch, (stored, _))| watch.covers(stored.revision))
     }
 
     /// Returns true if the lease is free, or has missed half of its renewals.
     pub fn expects_vacancy(&self) -> bool {
-        self.seen.is_some_and(|(record, since)| {
-            record.holder == 0 || (self.options.now)() - since > self.options.duration / 2
+        self.seen.is_some_and(|(stored, since)| {
+            stored.holder == 0 || (self.options.now)() - since > self.options.duration / 2
         })
     }
 
@@ -117,42 +117,42 @@ impl Candidate {
         // A failed poll begins the wait again, because the holder could not renew either.
         let before = self.seen.take();
         let watch = self.watch.take();
-        let record = self.database.lease()?;
+        let stored = self.database.lease()?;
         let now = (self.options.now)();
         let since = match before {
-            Some((earlier, since)) if earlier == record => since,
+            Some((earlier, since)) if earlier == stored => since,
             _ => now,
         };
-        self.seen = Some((record, since));
-        self.watch = Watch::advance(watch, &*self.database, record.revision, self.options)
+        self.seen = Some((stored, since));
+        self.watch = Watch::advance(watch, &*self.database, stored.revision, self.options)
             .inspect_err(|cause| tracing::debug!(%cause, "the watch of the lease was interrupted"))
             .ok();
-        let own = self.own.as_ref().filter(|own| own.holder == record.holder && own.has_ended());
+        let own = self.own.as_ref().filter(|own| own.holder == stored.holder && own.has_ended());
         // A node that lacks a right would take its lease back before any other has a turn.
         let may_resume = own.is_some_and(|own| {
             delay.is_zero() || !matches!(own.check(), Err(DatabaseError::Refused(_)))
         });
-        let is_free = record.holder == 0 || record.holder == id || may_resume;
+        let is_free = stored.holder == 0 || stored.holder == id || may_resume;
         let is_renewed = before.is_some_and(|(earlier, _)| {
-            earlier.holder == record.holder && earlier.revision < record.revision
+            earlier.holder == stored.holder && earlier.revision < stored.revision
         });
         if !is_free && is_renewed {
             // Another holder is at work, and has decided about the incarnation.
-            self.revision = record.revision;
+            self.revision = stored.revision;
             self.is_rolled_back = false;
             self.own = None;
             return Ok(None);
         }
-        self.is_rolled_back |= record.revision < self.least_revision()
+        self.is_rolled_back |= stored.revision < self.least_revision()
             || own.is_some_and(|own| own.check() == Err(DatabaseError::Fenced));
         let waited = now - since;
-        if record.holder == 0 && waited < delay {
+        if stored.holder == 0 && waited < delay {
             return Ok(None);
         }
         if !is_free && !self.has_run_out(waited.saturating_sub(delay))? {
             return Ok(None);
         }
-        match self.take(record, id) {
+        match self.take(stored, id) {
             Err(error) if error.database() == Some(&DatabaseError::Fenced) => Ok(None),
             taken => taken.map(Some),
         }
@@ -167,13 +167,13 @@ impl Candidate {
         Ok(waited >= renewal.duration)
     }
 
-    fn take(&mut self, record: LeaseRecord, id: u64) -> Result<Arc<Lease>, StorageError> {
-        self.database.transfer(record, id)?;
-        let record = LeaseRecord { holder: id, revision: record.revision + 1 };
+    fn take(&mut self, stored: StoredLease, id: u64) -> Result<Arc<Lease>, StorageError> {
+        self.database.transfer(stored, id)?;
+        let stored = StoredLease { holder: id, revision: stored.revision + 1 };
         let lease = Arc::new(Lease::new(
             Arc::clone(&self.database),
             Arc::clone(&self.directory),
-            record,
+            stored,
             self.options,
         ));
         if let Some(watch) = self.watch.take() {
@@ -184,12 +184,12 @@ impl Candidate {
         }
         if self.is_rolled_back {
             tracing::warn!("the database was restored to an earlier time, or has lost commits");
-            let records = RecordDisk::open(&lease)?;
-            small_file::replace(&records, ROLLED_BACK, &[]).map_err(StorageError::Disk)?;
+            let metadata = MetadataDisk::open(&lease)?;
+            small_file::replace(&metadata, ROLLED_BACK, &[]).map_err(StorageError::Disk)?;
         }
         // A renewal makes the other candidates forget a restore, so it follows the mark.
         lease.renew()?;
-        self.revision = record.revision;
+        self.revision = stored.revision;
         self.is_rolled_back = false;
         self.seen = None;
         self.own = Some(Arc::clone(&lease));
@@ -205,13 +205,13 @@ impl Candidate {
         small_file::replace_toml(&*self.directory, FILE, &File { revision: self.least_revision() })
     }
 
-    /// Returns true if the database of `records` has lost commits, so that the incarnation must end.
-    pub fn is_rolled_back(records: &dyn Disk) -> Result<bool, StorageError> {
-        records.exists(ROLLED_BACK).map_err(StorageError::Disk)
+    /// Returns true if the database of `metadata` has lost commits, so that the incarnation must end.
+    pub fn is_rolled_back(metadata: &dyn Disk) -> Result<bool, StorageError> {
+        metadata.exists(ROLLED_BACK).map_err(StorageError::Disk)
     }
 
     /// Removes that mark, once a new incarnation is stored.
-    pub fn clear_rolled_back(records: &dyn Disk) -> Result<(), StorageError> {
-        small_file::remove(records, ROLLED_BACK).map_err(StorageError::Disk)
+    pub fn clear_rolled_back(metadata: &dyn Disk) -> Result<(), StorageError> {
+        small_file::remove(metadata, ROLLED_BACK).map_err(StorageError::Disk)
     }
 }

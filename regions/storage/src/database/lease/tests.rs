@@ -5,9 +5,9 @@ use core::sync::atomic::{AtomicU32, Ordering};
 use tempfile::TempDir;
 
 use super::*;
-use crate::RecordDisk;
+use crate::MetadataDisk;
 use crate::database::MemoryDatabase;
-use crate::records::small_file;
+use crate::metadata::small_file;
 use crate::test_store::database::{LEASE, candidate, pass, take_over};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -27,11 +27,11 @@ impl DatabaseReader for Lossy {
 }
 
 impl Database for Lossy {
-    fn lease(&self) -> Result<LeaseRecord, DatabaseError> {
+    fn lease(&self) -> Result<StoredLease, DatabaseError> {
         self.memory.lease()
     }
 
-    fn transfer(&self, expected: LeaseRecord, holder: u64) -> Result<(), DatabaseError> {
+    fn transfer(&self, expected: StoredLease, holder: u64) -> Result<(), DatabaseError> {
         self.memory.transfer(expected, holder)
     }
 
@@ -75,7 +75,7 @@ fn held() -> (Arc<Lossy>, Arc<Lease>, TempDir) {
 }
 
 fn is_rolled_back(lease: &Arc<Lease>) -> bool {
-    Candidate::is_rolled_back(&RecordDisk::open(lease).unwrap()).unwrap()
+    Candidate::is_rolled_back(&MetadataDisk::open(lease).unwrap()).unwrap()
 }
 
 #[test]
@@ -136,7 +136,7 @@ fn a_write_is_repeated_until_the_lease_ends() {
 fn a_candidate_waits_for_the_holders_longer_duration_unless_it_is_released() {
     let (database, lease, _) = held();
     let short = LeaseOptions { duration: SECOND, ..LEASE };
-    let mut other = Candidate::new(database, Arc::new(RecordDisk::default()), short).unwrap();
+    let mut other = Candidate::new(database, Arc::new(MetadataDisk::default()), short).unwrap();
     for _ in 0..6 {
         assert!(other.poll(9).unwrap().is_none());
         pass(SECOND);
@@ -199,12 +199,12 @@ fn a_restore_is_remembered_if_the_next_holder_dies_before_its_first_renewal() {
 fn the_next_holder_finds_the_small_files_as_they_were_last_synced() {
     let (database, mut lease, _) = held();
     for length in [0, 40_000, 16_384, 3, 0] {
-        let old = RecordDisk::open(&lease).unwrap();
+        let old = MetadataDisk::open(&lease).unwrap();
         let bytes = (0..=250).cycle().take(length).collect::<Vec<_>>();
         small_file::replace(&old, "file", &bytes).unwrap();
         lease = take_over(&database);
         assert!(small_file::replace(&old, "file", b"late").is_err());
-        let new = RecordDisk::open(&lease).unwrap();
+        let new = MetadataDisk::open(&lease).unwrap();
         assert_eq!(small_file::read(&new, "file").unwrap(), Some(bytes));
         assert_eq!(new.list("").unwrap(), ["file"]);
     }
@@ -213,7 +213,7 @@ fn the_next_holder_finds_the_small_files_as_they_were_last_synced() {
 #[test]
 fn a_node_waits_its_turn_for_a_free_lease_and_for_its_own_after_a_refusal() {
     let database = Arc::new(MemoryDatabase::default());
-    let mut node = Candidate::new(database, Arc::new(RecordDisk::default()), LEASE).unwrap();
+    let mut node = Candidate::new(database, Arc::new(MetadataDisk::default()), LEASE).unwrap();
     let delay = LEASE.interval();
     let mut poll = |id| node.poll_after(id, delay).unwrap();
     assert!(poll(1).is_none());

@@ -253,21 +253,21 @@ fn a_region_has_these_bytes_in_its_database() {
 fn a_follower_is_incomplete_until_the_end_of_a_state_transfer_is_confirmed() {
     let (database, lease, mut region, _) = with_table();
     let mut follower = follow(&database);
-    let records = crate::RecordDisk::open(&lease).unwrap();
+    let metadata = crate::MetadataDisk::open(&lease).unwrap();
     let mut renew = || {
         lease.renew().unwrap();
         follower.poll().unwrap();
         follower.is_complete()
     };
     assert_eq!([renew(), renew()], [false, true]);
-    crate::PendingTransfer::new("b".parse().unwrap()).write(&records).unwrap();
+    crate::PendingTransfer::new("b".parse().unwrap()).write(&metadata).unwrap();
     assert_eq!([renew(), renew(), renew()], [false; 3]);
-    crate::PendingTransfer::remove(&records).unwrap();
+    crate::PendingTransfer::remove(&metadata).unwrap();
     assert_eq!([renew(), renew(), renew()], [false, false, true]);
     // This transfer begins and ends between two polls.
     region.overlay.stage_catalog(region.leader.catalog()).unwrap();
     commit(&mut region);
     assert_eq!([renew(), renew(), renew()], [false, false, true]);
-    crate::MarkerFile::AMNESIA.set(&records).unwrap();
-    assert!(follower.poll().unwrap().has_new_records);
+    crate::MarkerFile::AMNESIA.set(&metadata).unwrap();
+    assert!(follower.poll().unwrap().has_new_metadata);
 }

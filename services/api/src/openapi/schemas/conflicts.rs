@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde_json::Value as Json;
 use tombolo_bodies::conflicts::{ResolutionBody, StoredTextBody};
-use tombolo_resolvers::{LossReason, ResolverKind};
+use tombolo_resolvers::{ConflictReason, ResolverKind};
 use utoipa::ToSchema;
 use utoipa::openapi::schema::Schema;
 
@@ -141,5 +141,5 @@ fn resolver() -> Schema {
 }
 
 fn reason() -> Schema {
-    words(LossReason::ALL.map(LossReason::name))
+    words(ConflictReason::ALL.map(ConflictReason::name))
 }

@@ -30,7 +30,7 @@ thread_local! {
     static IDLE: RefCell<BTreeMap<Duration, Rc<Upstreams>>> = RefCell::default();
 }
 
-pub(super) struct Attempt<'a> {
+pub(super) struct RelayAttempt<'a> {
     pub(super) member: &'a Arc<Member>,
     /// The members that would be tried next.
     pub(super) next: &'a [Arc<Member>],
@@ -51,7 +51,7 @@ pub(super) enum AttemptError {
     Unanswered(String),
 }
 
-impl Attempt<'_> {
+impl RelayAttempt<'_> {
     pub(super) async fn run(&self, payload: &mut Payload) -> Result<HttpResponse, AttemptError> {
         let Self { member, head, client, .. } = *self;
         let mark = member.mark(Some(client.clone())).map_err(not_sent)?;

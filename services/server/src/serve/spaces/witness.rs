@@ -1,6 +1,6 @@
 //! An outsider runs the witness of a space.
 //!
-//! A region has one vote. So its nodes keep the voter's record in their database, and only the holder of its lease
+//! A region has one vote. So its nodes keep the voter's state in their database, and only the holder of its lease
 //! votes. The witness's tasks end with the [thread](super::thread) of its attempt.
 
 use std::fs;

@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 use super::field::Field;
 use super::{DocumentState, FieldKind, FieldWrite, Step, Tree};
 use crate::{
-    CellConflict, CellEntry, CellWrite, Content, Effect, Live, LossReason, Outcome, Path, Presence,
+    CellConflict, CellEntry, CellWrite, ConflictReason, Content, Effect, Live, Outcome, Path,
+    Presence,
 };
 
 impl DocumentState {
@@ -52,7 +53,7 @@ impl<'a> Field<'a> {
     }
 
     /// Returns the write to which `entry` loses, and the reason.
-    fn cause(&self, entry: &'a CellEntry<FieldWrite>) -> (CellWrite<'a>, LossReason) {
+    fn cause(&self, entry: &'a CellEntry<FieldWrite>) -> (CellWrite<'a>, ConflictReason) {
         let way: Vec<_> = [Path::document()].into_iter().chain(self.path.descent()).collect();
         let above = &way[..way.len() - usize::from(!entry.value.kind.needs_deletion())];
         let deletions = above.iter().flat_map(|path| self.tree.hiding_deletions(path));
@@ -61,9 +62,9 @@ impl<'a> Field<'a> {
         let deletions = deletions.filter(|it| self.hides(entry) && !entry.has_seen(&it.dot));
         let deletion = deletions.max_by_key(|deletion| deletion.written());
         let reason = match &entry.value.kind {
-            _ if deletion.is_some() => LossReason::EarlierGeneration,
-            FieldKind::Max(_) if !self.hides(entry) => LossReason::LowerThanWinner,
-            FieldKind::Min(_) if !self.hides(entry) => LossReason::HigherThanWinner,
+            _ if deletion.is_some() => ConflictReason::EarlierGeneration,
+            FieldKind::Max(_) if !self.hides(entry) => ConflictReason::LowerThanWinner,
+            FieldKind::Min(_) if !self.hides(entry) => ConflictReason::HigherThanWinner,
             FieldKind::Removal
             | FieldKind::Expiry
             | FieldKind::Value(_)
@@ -73,7 +74,7 @@ impl<'a> Field<'a> {
             | FieldKind::Counter
             | FieldKind::Set
             | FieldKind::Share { .. }
-            | FieldKind::Element(_) => LossReason::Concurrent,
+            | FieldKind::Element(_) => ConflictReason::Concurrent,
         };
         let winner = match self.path.parent() {
             Some(counter) if self.path.last_step() == Some(Step::Shares) => {

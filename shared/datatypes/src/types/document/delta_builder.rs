@@ -10,7 +10,7 @@ use super::field::Field;
 use super::write::sorted;
 use super::{DocumentDelta, FieldKind, FieldWrite, Step, Tree};
 use crate::{
-    Basis, CellDelta, CellDeltas, CellEntry, Content, DeltaHeader, ItemLimits, LossReason,
+    Basis, CellDelta, CellDeltas, CellEntry, ConflictReason, Content, DeltaHeader, ItemLimits,
     OperationError, Path, Presence, Settlement,
 };
 
@@ -255,7 +255,9 @@ impl<'a> DeltaBuilder<'a> {
         kind: FieldKind,
     ) -> Result<Target<'a>, OperationError> {
         if target.field.kind().is_some_and(|held| held.needs_deletion() && *held != kind) {
-            return Err(OperationError::WouldLoseAgain { reason: LossReason::Concurrent.name() });
+            return Err(OperationError::WouldLoseAgain {
+                reason: ConflictReason::Concurrent.name(),
+            });
         }
         Ok(self.open(target, kind))
     }

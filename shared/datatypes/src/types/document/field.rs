@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use tombolo_causality::Dot;
 
-use super::losses::within;
+use super::open_conflicts::within;
 use super::write::sorted;
 use super::{FieldKind, FieldWrite, Step, Tree};
 use crate::{CellDelta, CellDeltas, CellEntry, Live, Path};
@@ -160,7 +160,7 @@ impl Tree {
             }
         }
         self.hidden = hidden;
-        self.find_losses(path);
+        self.find_open_conflicts(path);
     }
 }
 

@@ -5,8 +5,8 @@ use super::{
     Action, BlockKind, ElementWrite, KeyWrite, Kind, LeafRole, RedisDelta, RedisState, Value,
 };
 use crate::{
-    CellConflict, CellDelta, CellEntry, CellWrite, Delta, Effect, Live, LossReason, Outcome, Path,
-    Presence, Settlement, VisibleValue,
+    CellConflict, CellDelta, CellEntry, CellWrite, ConflictReason, Delta, Effect, Live, Outcome,
+    Path, Presence, Settlement, VisibleValue,
 };
 
 impl RedisState {
@@ -32,7 +32,7 @@ impl RedisState {
                 conflicts.push(CellConflict {
                     lost,
                     kept,
-                    reason: LossReason::Concurrent,
+                    reason: ConflictReason::Concurrent,
                     outcome,
                 });
             }

@@ -25,7 +25,7 @@ use tombolo_replication::{
     Membership, QuarantineReason, RecordedWrite, Removed, RunningHash, Schema, SpanContext,
     Strategy as Replication, StreamPosition, TableDefinition, TableId, TableName, TableShape,
 };
-use tombolo_resolvers::{LossReason, ResolverKind};
+use tombolo_resolvers::{ConflictReason, ResolverKind};
 
 pub(crate) fn replica() -> impl Strategy<Value = ReplicaId> {
     let region = prop::sample::select(vec!["a", "us-east", "us-west-california"]);
@@ -206,7 +206,7 @@ fn recorded_conflict() -> impl Strategy<Value = RecordedConflict> {
         })
     };
     let why = (
-        prop::sample::select(LossReason::ALL.to_vec()),
+        prop::sample::select(ConflictReason::ALL.to_vec()),
         outcome(),
         prop::sample::select(ResolverKind::ALL.to_vec()),
     );

@@ -1,8 +1,8 @@
-//! These fixtures cover a voter's record and every kind of Raft message.
+//! These fixtures cover a voter's state and every kind of Raft message.
 
 use tombolo_agreement::{
     GroupId, Message, MessageKind, NodeReport, Packet, PacketOrigin, Proposal, RaftCommand,
-    RaftEntry, RaftLog, RaftSnapshot, Role, Seat, VoterId, VoterRecord,
+    RaftEntry, RaftLog, RaftSnapshot, Role, Seat, VoterId, VoterState,
 };
 use tombolo_causality::{Dot, ReplicaId};
 use tombolo_protocol::Frame;
@@ -43,9 +43,9 @@ fn entries() -> Vec<RaftEntry> {
     commands.map(|command| RaftEntry { term: 4, command }).into()
 }
 
-pub(crate) fn record() -> VoterRecord {
+pub(crate) fn record() -> VoterState {
     let log = RaftLog { id: id(11), vote: Some(id(12)), snapshot: snapshot(), entries: entries() };
-    VoterRecord { revision: 20, term: 4, log: Some(log) }
+    VoterState { revision: 20, term: 4, log: Some(log) }
 }
 
 fn packet(kinds: [MessageKind; 4]) -> Packet {

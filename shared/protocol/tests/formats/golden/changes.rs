@@ -19,7 +19,7 @@ use tombolo_replication::{
     MemberAddress, Membership, RecordedWrite, Removed, SpanContext, Strategy, TableDefinition,
     TableId, TableName, TableShape,
 };
-use tombolo_resolvers::{LossReason, ResolverKind};
+use tombolo_resolvers::{ConflictReason, ResolverKind};
 
 pub(crate) fn us() -> ReplicaId {
     ReplicaId::new(RegionId::new("us-east").unwrap(), Incarnation(0x0123_4567_89ab_cdef))
@@ -192,7 +192,7 @@ pub(crate) fn idempotent_restore() -> Change {
         Element::new(&json("1.0")),
         writes,
         ResolverKind::AddWins,
-        (LossReason::Concurrent, Outcome::Restored),
+        (ConflictReason::Concurrent, Outcome::Restored),
     );
     let request =
         IdempotentRequest { key: IdempotencyKeyHash([b'n'; 16]), hash: RequestHash([b'h'; 16]) };

@@ -1,4 +1,4 @@
-//! These tests check which writes the applier notes, and which anomalies follow from the notes.
+//! These tests check which writes leave a sign, and which anomalies follow from the signs.
 
 use std::collections::BTreeMap;
 
@@ -6,18 +6,18 @@ use tombolo_datatypes::{Addition, Element};
 
 use super::*;
 use crate::anomaly::{
-    Anomaly, AnomalyKind, AnomalyLog, Attempt, Candidate, Double, EarlyExpiry, Note,
+    Anomaly, AnomalyKind, AnomalyLog, AnomalySign, AppliedAttempt, Candidate, Double, EarlyExpiry,
 };
 use crate::idempotency::{LedgerLimits, LedgerRecord};
 use crate::request::Ttl;
 
-/// A leader with the state of one item, the changes that it has applied, and its notes about them.
+/// A leader with the state of one item, the changes that it has applied, and its signs of them.
 struct Site {
     leader: Leader,
     item: ItemKey,
     state: Option<Arc<ItemState>>,
     journal: Vec<Change>,
-    notes: Vec<Note>,
+    signs: Vec<AnomalySign>,
 }
 
 fn sites(data_type: DataType) -> [Site; 3] {
@@ -27,7 +27,7 @@ fn sites(data_type: DataType) -> [Site; 3] {
     [a, leader("b"), leader("c")].map(|mut leader| {
         leader.apply(&defined, no_state).unwrap();
         let journal = vec![defined.clone()];
-        Site { leader, item: item.clone(), state: None, journal, notes: Vec::new() }
+        Site { leader, item: item.clone(), state: None, journal, signs: Vec::new() }
     })
 }
 
@@ -64,7 +64,7 @@ impl Site {
             let applied =
                 self.leader.apply(change, |_| Ok::<_, Infallible>(state.clone())).unwrap();
             self.journal.extend(applied.is_new.then(|| change.clone()));
-            self.notes.extend(applied.notes);
+            self.signs.extend(applied.signs);
             self.state = applied.states.into_iter().map(|it| Arc::new(it.1)).next().or(state);
         }
     }
@@ -74,8 +74,8 @@ impl Site {
         let records: Vec<_> =
             self.journal.iter().filter_map(LedgerRecord::of).map(Arc::new).collect();
         let catalog = self.leader.catalog();
-        for note in &self.notes {
-            let Note::Suspect(suspect) = note else { continue };
+        for sign in &self.signs {
+            let AnomalySign::Suspect(suspect) = sign else { continue };
             let candidate = Candidate::new(suspect, &records, LedgerLimits::default(), catalog);
             let Some(mut candidate) = candidate else { continue };
             for change in &self.journal {
@@ -101,7 +101,7 @@ impl Site {
     }
 
     fn early_expiries(&self) -> usize {
-        self.notes.iter().filter(|note| matches!(note, Note::EarlyExpiry(..))).count()
+        self.signs.iter().filter(|sign| matches!(sign, AnomalySign::EarlyExpiry(..))).count()
     }
 }
 
@@ -122,13 +122,13 @@ fn three_attempts_are_one_double_with_the_same_amount_in_each_region() {
 }
 
 #[test]
-fn a_write_that_has_seen_its_item_needs_no_note() {
+fn a_write_that_has_seen_its_item_needs_no_sign() {
     let [mut a, mut b, _] = sites(DataType::Counter);
     a.increment(2_000, 5, 1);
     b.receive(&a);
     b.increment(2_001, 5, 2);
     a.receive(&b);
-    assert_eq!((a.notes, b.notes), (vec![], vec![]));
+    assert_eq!((a.signs, b.signs), (vec![], vec![]));
 }
 
 #[test]
@@ -137,7 +137,7 @@ fn a_key_that_is_used_again_after_its_life_is_no_double() {
     a.increment(2_000, 5, 1);
     b.increment(3_000 + LedgerLimits::default().ttl_ms, 5, 1);
     a.receive(&b);
-    assert_eq!((a.notes.len(), a.doubles()), (1, vec![]));
+    assert_eq!((a.signs.len(), a.doubles()), (1, vec![]));
 }
 
 #[test]
@@ -208,7 +208,7 @@ fn older_doubles_lose_their_additions_first() {
     let pointer = "/".repeat(AnomalyLog::ADDITION_BYTES_MAX / 3);
     let mut log = AnomalyLog::default();
     for key in [1, 2] {
-        let attempts = ["a", "b"].map(|region| Attempt {
+        let attempts = ["a", "b"].map(|region| AppliedAttempt {
             dot: Dot::new(replica(region), key.into()),
             stamp: HybridTimestamp::ZERO,
             tentative_epoch: None,

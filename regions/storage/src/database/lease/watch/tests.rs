@@ -7,7 +7,7 @@ use tombolo_protocol::limits::STREAMS_MAX;
 use super::*;
 use crate::database::MemoryDatabase;
 use crate::test_store::database::{LEASE, pass, take_over};
-use crate::{Candidate, Lease, RecordDisk};
+use crate::{Candidate, Lease, MetadataDisk};
 
 const OWN: Incarnation = Incarnation(7);
 
@@ -28,7 +28,7 @@ impl Nodes {
     }
 
     fn watching(database: Arc<MemoryDatabase>, holder: Arc<Lease>, renewals: usize) -> Self {
-        let directory = Arc::new(RecordDisk::default());
+        let directory = Arc::new(MetadataDisk::default());
         let candidate = Candidate::new(database.clone(), directory, LEASE).unwrap();
         let mut nodes = Self { database, holder, candidate };
         assert!(nodes.poll().is_none());

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use crate::StorageError;
 use crate::disk::Disk;
 use crate::disk::exhausted::is_full;
-use crate::records::small_file;
+use crate::metadata::small_file;
 
 const MARKER: &str = "running";
 

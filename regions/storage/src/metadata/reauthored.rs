@@ -13,7 +13,7 @@ use tombolo_replication::intake::Batch;
 
 use crate::StorageError;
 use crate::disk::{Disk, DiskFile};
-use crate::records::small_file;
+use crate::metadata::small_file;
 use std::sync::Arc;
 
 const FILE: &str = "reauthored";

@@ -8,7 +8,7 @@ use std::io;
 use serde::{Deserialize, Serialize};
 
 use crate::disk::Disk;
-use crate::records::small_file;
+use crate::metadata::small_file;
 
 pub(crate) const FOLDER: &str = "audit";
 

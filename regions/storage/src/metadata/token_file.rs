@@ -13,8 +13,8 @@ use tombolo_replication::access::Token;
 use crate::backup::is_half_restored;
 use crate::database::DatabaseReader;
 use crate::disk::{AtPath as _, Disk, sync_parent};
-use crate::records::small_file;
-use crate::{Identity, RecordDisk, StorageError};
+use crate::metadata::small_file;
+use crate::{Identity, MetadataDisk, StorageError};
 
 pub(crate) const FILE: &str = "tokens";
 const PENDING_PREFIX: &str = "pending-token-";
@@ -27,22 +27,22 @@ pub fn read(disk: &dyn Disk) -> Result<TokenFile, StorageError> {
     read_file(disk, FILE)
 }
 
-/// Copies the small files of `database` into `records`, and returns the tokens if they may have changed.
+/// Copies the small files of `database` into `metadata`, and returns the tokens if they may have changed.
 ///
-/// It needs no lease and no pin: the checksum refuses a torn read. After an error, use new `records`.
+/// It needs no lease and no pin: the checksum refuses a torn read. After an error, use new `metadata`.
 pub fn follow(
-    records: &RecordDisk,
+    metadata: &MetadataDisk,
     database: &dyn DatabaseReader,
 ) -> Result<Option<TokenFile>, StorageError> {
-    if !records.follow(database)? {
+    if !metadata.follow(database)? {
         return Ok(None);
     }
-    if Identity::read(records)?.is_none()
-        || is_half_restored(records).map_err(StorageError::Disk)?
+    if Identity::read(metadata)?.is_none()
+        || is_half_restored(metadata).map_err(StorageError::Disk)?
     {
         return Err(StorageError::Lost { what: "identity" });
     }
-    read(records).map(Some)
+    read(metadata).map(Some)
 }
 
 fn read_file(disk: &dyn Disk, name: &str) -> Result<TokenFile, StorageError> {

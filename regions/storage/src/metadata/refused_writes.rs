@@ -7,7 +7,7 @@ use tombolo_causality::RegionId;
 
 use crate::StorageError;
 use crate::disk::Disk;
-use crate::records::small_file;
+use crate::metadata::small_file;
 
 const FILE: &str = "refused_writes";
 

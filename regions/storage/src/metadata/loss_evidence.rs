@@ -8,7 +8,7 @@ use tombolo_causality::ReplicaId;
 use tombolo_replication::{Loss, LossCause, LossEvidence, Suspicion};
 
 use crate::disk::Disk;
-use crate::records::small_file;
+use crate::metadata::small_file;
 use crate::{MarkerFile, StorageError};
 
 const FILE: &str = "unrecorded-losses";

@@ -2,7 +2,7 @@
 
 use crate::StorageError;
 use crate::disk::Disk;
-use crate::records::small_file;
+use crate::metadata::small_file;
 
 /// A marker, by the name of its file.
 #[derive(Clone, Copy, Debug)]

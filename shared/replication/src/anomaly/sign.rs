@@ -1,7 +1,7 @@
-//! The applier notes the writes that may be part of an anomaly.
+//! The applier leaves a sign of each write that may be part of an anomaly.
 //!
 //! It runs in the leader, so it reads neither the ledger nor the disk. A write that has seen all earlier writes of its
-//! item needs no note, unless it continues a batch.
+//! item needs no sign, unless it continues a batch.
 
 use core::ops::Range;
 use std::sync::Arc;
@@ -14,9 +14,9 @@ use super::EarlyExpiry;
 use crate::idempotency::IdempotentRequest;
 use crate::{Change, ItemKey};
 
-/// The applier's note about one write.
+/// The applier's sign of one write.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Note {
+pub enum AnomalySign {
     /// The write is a double if the ledger has another attempt of its request.
     Suspect(Suspect),
     /// The write has deleted content too early.
@@ -40,8 +40,8 @@ pub struct Suspect {
     pub(super) tally_before: Option<Tally>,
 }
 
-impl Note {
-    /// True if the write of `delta` to `state` may need a note. The applier then keeps `state` during the join.
+impl AnomalySign {
+    /// True if the write of `delta` to `state` may need a sign. The applier then keeps `state` during the join.
     pub(crate) fn is_possible(change: &Change, delta: &Delta, state: &ItemState) -> bool {
         let record = change.idempotency.as_ref();
         // The author may have received another attempt between two sub-batches of its own.
@@ -51,7 +51,7 @@ impl Note {
                 && !change.has_seen_all(state.context())
     }
 
-    /// Returns the note about a write for which one [is possible](Self::is_possible).
+    /// Returns the sign of a write for which one [is possible](Self::is_possible).
     pub(crate) fn of(
         change: &Change,
         item: &ItemKey,

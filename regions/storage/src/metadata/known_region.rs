@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::disk::Disk;
-use crate::records::small_file;
+use crate::metadata::small_file;
 use crate::{Candidate, StorageError};
 
 const FILE: &str = "known-region";

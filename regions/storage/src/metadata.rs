@@ -20,4 +20,4 @@ pub(crate) mod refused_writes;
 pub(crate) mod removal;
 pub(crate) mod small_file;
 pub mod token_file;
-pub mod voter_record;
+pub mod voter_state;

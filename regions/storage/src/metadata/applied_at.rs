@@ -7,7 +7,7 @@ use tombolo_replication::Timeline;
 
 use crate::StorageError;
 use crate::disk::Disk;
-use crate::records::small_file;
+use crate::metadata::small_file;
 
 const FILE: &str = "applied_at";
 

@@ -14,17 +14,17 @@ use super::{Disk, DiskFile};
 use crate::Lease;
 use crate::database::{Area, Database, DatabaseError, DatabaseReader, WriteSet, pages};
 use crate::keys::byte_range::ByteRange;
-use crate::records::{audit, decider_file};
+use crate::metadata::{audit, decider_file};
 
 /// An append rewrites at most this much of the earlier content.
 const CHUNK_BYTES: usize = 16 << 10;
 
 /// The small files of a region in a database. Cloning shares them.
 #[derive(Clone, Debug, Default)]
-pub struct RecordDisk(Arc<Records>);
+pub struct MetadataDisk(Arc<MetadataFiles>);
 
 #[derive(Debug, Default)]
-struct Records {
+struct MetadataFiles {
     /// A follower has no lease, and cannot sync.
     lease: Option<Arc<Lease>>,
     /// Held during a sync. Lock it before `files`.
@@ -43,15 +43,18 @@ struct Stored {
 type Content = Mutex<Arc<Vec<u8>>>;
 
 #[derive(Debug)]
-struct RecordFile {
-    disk: RecordDisk,
+struct MetadataFile {
+    disk: MetadataDisk,
     content: Arc<Content>,
 }
 
-impl RecordDisk {
+impl MetadataDisk {
     /// Reads the files for the holder of `lease`.
     pub fn open(lease: &Arc<Lease>) -> Result<Self, DatabaseError> {
-        let disk = Self(Arc::new(Records { lease: Some(Arc::clone(lease)), ..Records::default() }));
+        let disk = Self(Arc::new(MetadataFiles {
+            lease: Some(Arc::clone(lease)),
+            ..MetadataFiles::default()
+        }));
         disk.load(&**lease, &[ByteRange::all()])?;
         Ok(disk)
     }
@@ -68,7 +71,7 @@ impl RecordDisk {
     pub(crate) fn with_only(database: &dyn Database, name: &str) -> Result<Self, DatabaseError> {
         let disk = Self::default();
         // A pin takes a session, which a missing file does not need.
-        if !pages::get(database, Area::Records, &[key(name, 0)])?.is_empty() {
+        if !pages::get(database, Area::Metadata, &[key(name, 0)])?.is_empty() {
             disk.load(&*database.pin()?, &[ByteRange::with_prefix(name.as_bytes())])?;
         }
         Ok(disk)
@@ -84,13 +87,13 @@ impl RecordDisk {
         ranges: &[ByteRange],
     ) -> Result<bool, DatabaseError> {
         let mut stored = self.0.stored.lock();
-        let revision = pages::revision(reader, Area::Records)?;
+        let revision = pages::revision(reader, Area::Metadata)?;
         if revision == stored.revision {
             return Ok(false);
         }
         let mut files = BTreeMap::<String, Arc<Vec<u8>>>::new();
         for entry in
-            ranges.iter().flat_map(|range| pages::scan(reader, Area::Records, range.clone()))
+            ranges.iter().flat_map(|range| pages::scan(reader, Area::Metadata, range.clone()))
         {
             let (key, chunk) = entry?;
             let name = String::from_utf8_lossy(key.split(|byte| *byte == 0).next().unwrap_or(&key));
@@ -129,7 +132,7 @@ impl RecordDisk {
                 .extend(changed.map(|(number, chunk)| (key(name, number), chunk.to_vec())));
         }
         if !writes.is_empty() {
-            lease.commit(Area::Records, &mut stored.revision, &writes)?;
+            lease.commit(Area::Metadata, &mut stored.revision, &writes)?;
         }
         stored.files = files;
         Ok(())
@@ -144,7 +147,7 @@ fn key(name: &str, number: usize) -> Vec<u8> {
     [name.as_bytes(), &[0], &(number as u64).to_be_bytes()].concat()
 }
 
-impl Disk for RecordDisk {
+impl Disk for MetadataDisk {
     fn create_folder(&self, _: &str) -> io::Result<()> {
         Ok(())
     }
@@ -155,12 +158,12 @@ impl Disk for RecordDisk {
             return Err(io::ErrorKind::AlreadyExists.into());
         }
         let content = Arc::clone(files.entry(name.to_owned()).or_default());
-        Ok(Arc::new(RecordFile { disk: self.clone(), content }))
+        Ok(Arc::new(MetadataFile { disk: self.clone(), content }))
     }
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
         let content = self.0.files.lock().get(name).cloned().ok_or(io::ErrorKind::NotFound)?;
-        Ok(Arc::new(RecordFile { disk: self.clone(), content }))
+        Ok(Arc::new(MetadataFile { disk: self.clone(), content }))
     }
 
     fn exists(&self, name: &str) -> io::Result<bool> {
@@ -193,7 +196,7 @@ impl Disk for RecordDisk {
     }
 }
 
-impl DiskFile for RecordFile {
+impl DiskFile for MetadataFile {
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
         let content = self.content.lock();
         let start = usize::try_from(offset).map_err(io::Error::other)?;

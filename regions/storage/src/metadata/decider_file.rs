@@ -12,8 +12,8 @@ use tombolo_replication::idempotency::deciders::StoredNote;
 
 use crate::database::Database;
 use crate::disk::{Disk, DiskFile};
-use crate::records::small_file;
-use crate::{RecordDisk, StorageError};
+use crate::metadata::small_file;
+use crate::{MetadataDisk, StorageError};
 
 pub(crate) const FILE: &str = "deciders";
 const VERSION: u8 = 1;
@@ -41,7 +41,7 @@ impl DeciderFile {
 
     /// Reads the notes that the holder of the lease has stored in `database`.
     pub fn follow(database: &dyn Database) -> Result<Vec<StoredNote>, StorageError> {
-        read(&RecordDisk::with_only(database, FILE)?)
+        read(&MetadataDisk::with_only(database, FILE)?)
     }
 
     /// Returns true if the file has no notes.

@@ -9,15 +9,15 @@ pub struct CellConflict<'a> {
     pub lost: CellWrite<'a>,
     /// The write that wins, or else the deletion that hides it.
     pub kept: CellWrite<'a>,
-    /// The reason for the loss.
-    pub reason: LossReason,
+    /// The reason why it lost.
+    pub reason: ConflictReason,
     /// The outcome, which is never `Covered`.
     pub outcome: Outcome,
 }
 
 /// The reason why a write lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LossReason {
+pub enum ConflictReason {
     /// The write was concurrent with the winner.
     Concurrent,
     /// The value is below the winner, and the table keeps the maximum.
@@ -28,7 +28,7 @@ pub enum LossReason {
     EarlierGeneration,
 }
 
-impl LossReason {
+impl ConflictReason {
     /// All reasons.
     pub const ALL: [Self; 4] =
         [Self::Concurrent, Self::LowerThanWinner, Self::HigherThanWinner, Self::EarlierGeneration];

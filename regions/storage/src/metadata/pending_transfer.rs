@@ -10,7 +10,7 @@ use tombolo_replication::state_transfer::{CausalBound, TransferGoal};
 
 use crate::StorageError;
 use crate::disk::Disk;
-use crate::records::small_file;
+use crate::metadata::small_file;
 
 const FILE: &str = "catching_up";
 

@@ -10,7 +10,7 @@ use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 
 use crate::StorageError;
 use crate::disk::Disk;
-use crate::records::small_file;
+use crate::metadata::small_file;
 
 pub(crate) const FILE: &str = "identity";
 const FORMAT: u32 = 1;

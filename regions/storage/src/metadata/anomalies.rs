@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 use tombolo_causality::{Dot, HybridTimestamp};
 use tombolo_datatypes::Addition;
 use tombolo_replication::anomaly::{
-    Anomaly, AnomalyKind, AnomalyLog, Attempt, Double, EarlyExpiry,
+    Anomaly, AnomalyKind, AnomalyLog, AppliedAttempt, Double, EarlyExpiry,
 };
 use tombolo_replication::idempotency::IdempotencyKeyHash;
 use tombolo_replication::{ItemKey, Key, TableId};
 
 use crate::StorageError;
 use crate::disk::Disk;
-use crate::records::small_file;
+use crate::metadata::small_file;
 
 const FILE: &str = "anomalies";
 
@@ -96,7 +96,7 @@ impl StoredAnomaly {
 }
 
 impl StoredAttempt {
-    fn new(attempt: &Attempt) -> Self {
+    fn new(attempt: &AppliedAttempt) -> Self {
         Self {
             dot: attempt.dot,
             stamp: attempt.stamp.to_bits(),
@@ -106,11 +106,11 @@ impl StoredAttempt {
         }
     }
 
-    fn into_attempt(self) -> Attempt {
+    fn into_attempt(self) -> AppliedAttempt {
         let update = self.update.map(|update| Addition::Update(update.into()));
         let addition = self.amounts.map(Addition::Amounts).or(update).unwrap_or(Addition::Unknown);
         let stamp = HybridTimestamp::from_bits(self.stamp);
-        Attempt { dot: self.dot, stamp, tentative_epoch: self.tentative_epoch, addition }
+        AppliedAttempt { dot: self.dot, stamp, tentative_epoch: self.tentative_epoch, addition }
     }
 }
 
@@ -126,7 +126,7 @@ mod tests {
         let dot = |seq| Dot::new("a:ffffffffffffffff:0".parse().unwrap(), seq);
         let additions =
             [Addition::of_amount(-5), Addition::Update([1, 2].into()), Addition::Unknown];
-        let attempts = (1..).zip(additions).map(|(seq, addition)| Attempt {
+        let attempts = (1..).zip(additions).map(|(seq, addition)| AppliedAttempt {
             dot: dot(seq),
             stamp: HybridTimestamp::new(seq, 1),
             tentative_epoch: Some(2),
