@@ -58,7 +58,7 @@ pub enum Input {
 /// An action that a state transfer requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Network: ask the donor for its head.
+    /// Network: ask the donor for one part.
     Pull(Pull),
     /// Network: ask the donor to stream all remaining parts.
     PullAll(PullAll),
@@ -96,6 +96,15 @@ enum TransferStage {
     Done,
 }
 
+/// The parts that the current connection has asked for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Asked {
+    Nothing,
+    OnePart,
+    /// The donor streams all remaining parts.
+    All,
+}
+
 /// The recipient's state machine for a transfer from one donor.
 #[derive(Debug)]
 pub struct StateTransfer {
@@ -105,8 +114,7 @@ pub struct StateTransfer {
     wanted: VecDeque<PartSelector>,
     /// The number and the selector of the next part. It is set until the last part has arrived.
     pulling: Option<(u64, PartSelector)>,
-    /// True once the current connection has asked for all remaining parts.
-    is_streaming: bool,
+    asked: Asked,
     ready: ReceivedParts,
     /// The items and idempotency records that have arrived.
     received: u64,
@@ -127,7 +135,7 @@ impl StateTransfer {
             head: None,
             wanted: wanted.into_iter().collect(),
             pulling: None,
-            is_streaming: false,
+            asked: Asked::Nothing,
             ready: ReceivedParts::default(),
             received: 0,
             is_merging: false,
@@ -191,7 +199,7 @@ impl StateTransfer {
         match (input, self.stage) {
             (Input::Pulled(pulled), TransferStage::Pulling) => self.pulled(pulled)?,
             (Input::Disconnected, TransferStage::Pulling) => {
-                self.is_streaming = false;
+                self.asked = Asked::Nothing;
                 if let Some((_, part)) = self.pulling.take() {
                     self.wanted.push_front(part);
                 }
@@ -230,10 +238,14 @@ impl StateTransfer {
             self.requests += 1;
             self.pulling = Some((self.requests, part.clone()));
             let request = self.requests;
-            if part == PartSelector::StateHead {
+            // A donor before protocol 7 ends a connection that asks for a stream from within a table. So each connection
+            // pulls one part of such a table first, and the copy still advances.
+            let resumes_table = matches!(&part, PartSelector::Items(span) if span.after.is_some());
+            if part == PartSelector::StateHead || resumes_table && self.asked == Asked::Nothing {
+                self.asked = Asked::OnePart;
                 out.push(Output::Pull(Pull { request, part }));
-            } else if !self.is_streaming {
-                self.is_streaming = true;
+            } else if self.asked != Asked::All {
+                self.asked = Asked::All;
                 let parts = [part].into_iter().chain(self.wanted.iter().cloned()).collect();
                 out.push(Output::PullAll(PullAll { request, parts }));
             }

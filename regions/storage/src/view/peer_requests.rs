@@ -60,9 +60,11 @@ impl View {
         Ok(match part {
             PartSelector::StateHead => PartSelector::StateHead,
             PartSelector::Items(span) => {
-                let descending = range(span).in_order(Direction::Descending);
+                // A descending scan would take the span's start for its own, and visit the keys below it.
+                let from_first = Span { after: None, ..span.clone() };
+                let descending = range(&from_first).in_order(Direction::Descending);
                 let last = self.find_all(&span.table, &descending)?.next().transpose()?;
-                let after = last.map(|(key, _)| key).or_else(|| span.after.clone());
+                let after = last.map(|(key, _)| key).max(span.after.clone());
                 PartSelector::Items(Span { after, ..span.clone() })
             }
             PartSelector::Requests { after } => {

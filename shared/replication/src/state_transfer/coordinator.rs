@@ -357,6 +357,7 @@ impl TransferCoordinator {
             let from = attempt.donor.region;
             match output {
                 Output::Pull(pull) => {
+                    attempt.resume_spool(self.starts, out);
                     attempt.starts_at_request.get_or_insert(self.starts);
                     out.push(TransferAction::Request { from, pull });
                 }

@@ -186,8 +186,8 @@ fn only_the_lost_pull_is_repeated() {
     transfer.handle(part(2, &visible, PartContent::StateHead(head), true)).unwrap();
     transfer.handle(Input::Merged).unwrap();
     transfer.handle(part(3, &visible, items(&["a"]), false)).unwrap();
-    let rest = Span { after: Some(key("a")), ..Span::of(table(1)) };
-    assert_eq!(transfer.handle(Input::Disconnected).unwrap(), [pull_spans(5, &[rest])]);
+    let rest = PartSelector::Items(Span { after: Some(key("a")), ..Span::of(table(1)) });
+    assert_eq!(transfer.handle(Input::Disconnected).unwrap(), [pull(5, rest)]);
     // A response to the lost pull is refused.
     assert!(transfer.handle(part(4, &visible, items(&["b"]), true)).is_err());
 }

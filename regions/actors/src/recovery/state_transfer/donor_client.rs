@@ -21,7 +21,7 @@ use crate::peers::links::{Link, Links};
 /// The longest silence allowed from a donor.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A connection has at most three requests under way: for the head, for the log, and for all other parts.
+/// A connection has at most three requests under way: for the log, for one part, and for all others.
 const REQUESTS: usize = 3;
 
 /// An event from the donor.

@@ -397,4 +397,11 @@ fn only_later_writes_lie_beyond_the_end_of_a_part() {
         }
         assert!((2..=3).contains(&pages), "{pages}");
     }
+
+    // A transfer that has lost its connection resumes within the table.
+    let after =
+        |key| PartSelector::Items(Span { after: Some(item(table, key).key), ..Span::of(table) });
+    for (resumed, end) in [("1", "4"), ("3", "4"), ("4", "4"), ("5", "5")] {
+        assert_eq!(views[3].beyond(&after(resumed)).unwrap(), after(end), "{resumed}");
+    }
 }

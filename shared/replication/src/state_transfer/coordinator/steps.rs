@@ -60,7 +60,7 @@ pub enum TransferAction {
         /// The stream that stands still.
         origin: ReplicaId,
     },
-    /// Network: ask for the head, connecting first if necessary.
+    /// Network: ask for one part, connecting first if necessary.
     Request {
         /// The donor.
         from: RegionId,

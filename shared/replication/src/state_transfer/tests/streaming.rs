@@ -78,9 +78,11 @@ fn a_stream_that_skips_a_part_is_refused() {
 }
 
 #[test]
-fn a_new_connection_streams_from_the_first_missing_part() {
+fn a_new_connection_pulls_the_first_missing_part_and_streams_the_rest() {
     let mut transfer = streaming();
     transfer.handle(part(2, &vector(&[]), items(&["a"]), false)).unwrap();
-    assert_eq!(transfer.handle(Input::Disconnected).unwrap(), [pull_all(4, Some("a"))]);
-    assert_eq!(transfer.handle(part(4, &vector(&[]), items(&["b"]), false)).unwrap(), []);
+    let rest = PartSelector::Items(Span { after: Some(key("a")), ..Span::of(table(1)) });
+    assert_eq!(transfer.handle(Input::Disconnected).unwrap(), [pull(4, rest)]);
+    let outputs = transfer.handle(part(4, &vector(&[]), items(&["b"]), false)).unwrap();
+    assert_eq!(outputs, [pull_all(5, Some("b"))]);
 }
