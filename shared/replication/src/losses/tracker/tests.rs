@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::Gate;
-use crate::fixtures::{add, founding, region, remove, replica_id};
+use crate::fixtures::{address, founding, region, remove, replica_id};
 
 const WITH_ALL: CaughtUp = CaughtUp::WithAll { has_joined_group: true };
 
@@ -256,7 +256,7 @@ fn a_region_that_is_alone_removed_or_joining_has_nothing_to_record() {
     added.start(2, None);
     assert_eq!(added.apply(&[(1, 5)]), [LossCause::Empty]);
     let by = Dot::new(replica_id("b", 1), 1);
-    added.catalog.update_members(founding(&["b"]).after(add("a"), by));
+    added.catalog.update_members(founding(&["b"]).with_newcomer(region("a"), address("a"), by));
     assert_eq!(added.tracker.all(added.context()), LossRecords::default());
     assert_eq!(added.poll(CaughtUp::WithIntactPeer), LossStep::Wait);
     assert!(added.tracker.is_idle());
