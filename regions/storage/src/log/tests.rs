@@ -48,7 +48,7 @@ fn run(changes: &[SealedChange], after: usize, count: usize) -> LogRead {
 #[test]
 fn a_run_spans_frames_and_segments() {
     let (mut region, k, mut own) = region();
-    for count in [3, 1, 40, 7, 60, 30, 30] {
+    for count in [3, 1, 40, 7, 60, 30, 30, 60, 60, 60] {
         group(&mut region, &k, count, &mut own);
     }
     assert!(region.reader.segments().len() > 2);
