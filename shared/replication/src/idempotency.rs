@@ -66,8 +66,6 @@ pub struct IdempotencyRecord {
     pub place: Option<BatchPlace>,
 }
 
-impl IdempotencyRecord {}
-
 /// The data needed to repeat a response.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct RecordedResponse {
