@@ -2,7 +2,7 @@
 //!
 //! A row gives a bug's name, its place and the scenario that shows it, and generates the test that hunts it.
 //! The code of a bug outside the region is in this crate: in a disk, a database, the wire or a simulated server.
-//! That of a bug inside is in `tombolo_region::planted`, which only the feature `planted-bugs` compiles.
+//! The code of a bug inside the region is in `tombolo_region::planted`, which only the feature `planted-bugs` compiles.
 //! No check knows about any bug.
 
 #[cfg(test)]
