@@ -1,6 +1,6 @@
 //! This module serves one HTTP/2 connection.
 //!
-//! actix-http has such a loop, but it does not limit idle time, and runs a request on after its reset.
+//! actix-http has such a loop, but it does not limit idle time.
 
 mod arriving;
 mod memory;
