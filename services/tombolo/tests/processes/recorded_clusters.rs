@@ -1,4 +1,4 @@
-//! Starts the directories and backups that clusters of 0.1.0 and 0.2.0 have left.
+//! Starts the directories and backups that a cluster of each release has left.
 //!
 //! Each recorded region holds changes that another lacks, and `c` has its last ones only in its journal. The
 //! expected answers are the release's own. `tests/releases/record-cluster` makes the archives, and lists their files.
@@ -48,18 +48,27 @@ fn a_cluster_of_0_1_0_keeps_its_data_defines_a_table_and_fails_over() {
 
 #[test]
 fn a_cluster_of_0_2_0_keeps_its_data_defines_a_table_and_fails_over() {
-    let mut cluster = unpack("0.2.0");
-    start(&mut cluster);
-    assert_data(&cluster, "converged.json");
-    assert_requests_are_remembered(&cluster);
-    cluster.at("b").define_with("new", "register", &led_by("a", "semi_sync"));
-    // The other two tables are recorded, with their home in a.
-    assert_failover_from_a(&mut cluster, &["new", "semi_sync", "sync"]);
+    assert_keeps_working("0.2.0");
+}
+
+#[test]
+fn a_cluster_of_0_3_0_keeps_its_data_defines_a_table_and_fails_over() {
+    assert_keeps_working("0.3.0");
+}
+
+#[test]
+fn a_cluster_of_0_4_0_keeps_its_data_defines_a_table_and_fails_over() {
+    assert_keeps_working("0.4.0");
+}
+
+#[test]
+fn a_cluster_of_0_5_0_keeps_its_data_defines_a_table_and_fails_over() {
+    assert_keeps_working("0.5.0");
 }
 
 #[test]
 fn a_backup_of_each_release_restores_a_cluster() {
-    for release in ["0.1.0", "0.2.0"] {
+    for release in ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"] {
         let mut cluster = unpack(release);
         for region in cluster.all() {
             fs::remove_dir_all(&region.data_dir).unwrap();
@@ -92,6 +101,17 @@ fn a_cluster_of_0_1_0_removes_a_member_that_never_returns() {
         converge(&regions);
         assert_eq!(b.value("counter", "unshipped"), total);
     }
+}
+
+/// Starts the cluster of a release that has tables with a home, checks its data, and fails over.
+fn assert_keeps_working(release: &str) {
+    let mut cluster = unpack(release);
+    start(&mut cluster);
+    assert_data(&cluster, "converged.json");
+    assert_requests_are_remembered(&cluster);
+    cluster.at("b").define_with("new", "register", &led_by("a", "semi_sync"));
+    // The other two tables are recorded, with their home in a.
+    assert_failover_from_a(&mut cluster, &["new", "semi_sync", "sync"]);
 }
 
 /// Returns a stopped cluster, with the release's archive unpacked in its folder.
