@@ -13,7 +13,7 @@ use tombolo_causality::{RegionId, VersionVector};
 use tombolo_protocol::{Protocols, decode_position};
 use tombolo_region::host::{Task, enter};
 use tombolo_region::{LinkState, LinkStatus, Observer, StartError};
-use tombolo_replication::Membership;
+use tombolo_replication::{LossRecord, Membership};
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{StorageError, View, with_causes};
 
@@ -269,6 +269,13 @@ impl SimulatedRegion {
         let ProcessState::Open(machine, opened) = &self.state else { return Vec::new() };
         let _entered = enter(Rc::<Machine>::clone(machine));
         opened.region.cluster().links()
+    }
+
+    /// Returns the losses that the region lists, by this machine's clock. Empty unless the region is open.
+    pub(crate) fn losses(&self) -> Vec<LossRecord> {
+        let ProcessState::Open(machine, opened) = &self.state else { return Vec::new() };
+        let _entered = enter(Rc::<Machine>::clone(machine));
+        opened.region.cluster().losses().as_slice().to_vec()
     }
 
     /// Counts the peers whose clocks the region has sampled.

@@ -18,9 +18,7 @@ impl World {
         {
             return;
         }
-        let listed = self.members().filter_map(SimulatedRegion::open);
-        let listed = listed.flat_map(|region| region.cluster().losses().as_slice().to_vec());
-        let listed: Vec<_> = listed.collect();
+        let listed: Vec<_> = self.members().flat_map(SimulatedRegion::losses).collect();
         let is_excused = self.regions.iter().any(|region| region.disk_is_excused);
         let has_new_members = self.member_command_count > 0 || oracle.members().epoch() > 0;
         let fault = match (self.regions_with_lost_data.len(), is_excused || has_new_members) {
